@@ -57,10 +57,7 @@ impl Preview {
     /// # Errors
     /// If a saved specification or file cannot be read.
     pub async fn new(planned: &PlannedOperations, context: &FixContext<'_>) -> Result<Self> {
-        let mut impacts = planned.further_impacts.clone();
-        for operation in &planned.operations {
-            impacts.extend(operation.impacts(context).await?);
-        }
+        let mut impacts = planned.impacts(context).await?;
         restart::add_impacts(&mut impacts, context).await;
         moved_tags::add_impacts(&mut impacts, context).await;
         ufw_reload::add_impacts(&mut impacts, context);

@@ -7,7 +7,6 @@ use crate::system::ServiceManager;
 use regex::Regex;
 use std::path::PathBuf;
 use std::sync::LazyLock;
-use swarm_forecast::Impact;
 
 /// The files of the distribution are left alone, because an upgrade replaces them.
 const FILES: [&str; 4] = [
@@ -48,7 +47,6 @@ pub(super) fn plan(planned: &mut PlannedOperations, context: &FixContext<'_>) ->
     for path in paths {
         file::edit(planned, &path, context, |text| Ok(without_flag(text)))?;
     }
-    planned.further_impacts.push(Impact::RemoveLiveRestoreFlag);
     reload_units(planned)
 }
 

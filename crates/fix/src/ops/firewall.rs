@@ -9,7 +9,6 @@ use crate::error::{FixError, Result};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
-use swarm_forecast::Impact;
 use swarm_model::FirewallChange;
 use swarm_options::Level;
 
@@ -22,9 +21,6 @@ pub(crate) struct FirewallEdit {
     pub(super) inverse: Inverse,
     /// The files in which a firewall program stores its rules.
     pub(super) store: Option<RuleStore>,
-    /// The change as the forecast evaluates it. Only a plan needs it, so no receipt has it.
-    #[serde(skip)]
-    pub(super) impact: Option<Box<Impact>>,
 }
 
 /// A command that shows whether a change is in effect.
@@ -94,7 +90,6 @@ impl FirewallEdit {
         let inverse = Inverse::for_change(change, &query, context);
         let store = RuleStore::for_change(change, context)?;
         Ok(Self {
-            impact: Impact::of_firewall_change(change).map(Box::new),
             argv: change.argv(),
             applied: Some(query),
             inverse,

@@ -1,107 +1,85 @@
-//! Translates each operation into impacts, from which the forecast works out what a fix would cost.
-//!
-//! `Impact::Configure` is the mildest: a setting changes, and nothing is stopped. The matches are exhaustive, so a new
-//! operation has to be added here.
+//! The impacts of a plan: those of its changes, and what only this host can add. An undo has no changes, so its impacts
+//! come from the operations in the receipt.
 
 use super::engine::Action;
 use super::file::{FileEdit, is_managed};
 use super::saved::SavedFile;
-use super::{Operation, module, service, sysctl};
+use super::{Operation, PlannedOperations, module, service, sysctl};
 use crate::api::{swarm_state, text};
 use crate::context::FixContext;
 use crate::error::Result;
 use crate::spec::ServiceSpec;
 use crate::stopped_engine;
 use std::path::Path;
-use swarm_forecast::{Impact, ServiceUpdate, SpecEdit};
+use swarm_forecast::{Impact, ServiceUpdate, SpecEdit, impacts_of};
+
+impl PlannedOperations {
+    /// The impacts of the plan, in the order of its operations.
+    pub(crate) async fn impacts(&self, context: &FixContext<'_>) -> Result<Vec<Impact>> {
+        // The host has the whole new specification and the request of a join. It sees the stranded data, and whether dockerd is down.
+        let is_known_here = |impact: &Impact| {
+            matches!(
+                impact,
+                Impact::UpdateService(_)
+                    | Impact::ForceCluster(_)
+                    | Impact::StartEngine
+                    | Impact::Join { .. }
+            )
+        };
+        let mut impacts = self.further_impacts.clone();
+        for (index, operation) in self.operations.iter().enumerate() {
+            impacts.extend(operation.local_impacts(context).await?);
+            for (_, change) in self.changes.iter().filter(|(last, _)| *last == index) {
+                let node_id = |name: &str| match operation {
+                    Operation::NodeLabel(label) => Some(label.id.as_str().into()),
+                    _ => Some(name.into()),
+                };
+                let of_change = impacts_of(change, &node_id).into_iter();
+                impacts.extend(of_change.filter(|impact| !is_known_here(impact)));
+            }
+        }
+        Ok(impacts)
+    }
+}
 
 impl Operation {
-    fn unknown_impact(&self) -> Impact {
-        Impact::Unknown(format!(
-            "the doctor cannot work out the effect of `{}`",
-            self.describe()
-        ))
-    }
-
-    /// The impacts of applying the operation.
-    pub(crate) async fn impacts(&self, context: &FixContext<'_>) -> Result<Vec<Impact>> {
+    /// What only the planning host can tell.
+    async fn local_impacts(&self, context: &FixContext<'_>) -> Result<Vec<Impact>> {
         Ok(match self {
             Self::Sysctl(edit) => {
                 let file = sysctl::file_with_other_value(&edit.key, &edit.after, context)?;
-                let mut impacts = Impact::of_sysctl(&edit.key, &edit.after);
-                impacts.extend(file.map(|path| overriding(&edit.key, &path)));
+                Vec::from_iter(file.map(|path| overriding(&edit.key, &path)))
+            }
+            Self::Module(load) => {
+                let file = module::file_that_forbids(&load.name, context)?;
+                Vec::from_iter(file.map(|path| overriding(&load.name, &path)))
+            }
+            Self::File(edit) => file_edit_impacts(edit),
+            Self::Engine(engine) if engine.action == Action::Start => {
+                stopped_engine::impacts_of_start(context)
+            }
+            Self::Unlock(_) => {
+                let mut impacts = stopped_engine::impacts_on_tasks(context);
+                // An unlock changes no address on which dockerd publishes ports.
+                impacts.retain(|impact| !matches!(impact, Impact::PublishAgain(_)));
                 impacts
             }
-            Self::Module(load) => match module::file_that_forbids(&load.name, context)? {
-                Some(path) => vec![overriding(&load.name, &path)],
-                None => vec![Impact::Configure],
-            },
-            Self::Unit(_)
-            | Self::Folder(_)
-            | Self::Container(_)
-            | Self::Attachment(_)
-            | Self::GatewayBridge(_)
-            | Self::ProfileAddress(_)
-            | Self::StateCopy(_) => vec![Impact::Configure],
-            // No service uses the network by then, because `MeshPorts` has come first.
-            Self::NetworkRemove(_) | Self::IngressRemove(_) => vec![Impact::Configure],
-            Self::IngressCreate(create) if create.subnet().is_empty() => {
-                vec![Impact::CreateIngress]
-            }
-            Self::IngressCreate(_) => vec![Impact::Configure],
-            Self::File(edit) => file_edit_impacts(edit),
-            Self::Firewall(edit) => {
-                vec![
-                    edit.impact
-                        .as_deref()
-                        .cloned()
-                        .unwrap_or_else(|| self.unknown_impact()),
-                ]
-            }
-            Self::Address(add) => vec![Impact::of_new_address(&add.device, add.addr, add.prefix)],
-            Self::Engine(engine) => match engine.action {
-                Action::Reload => vec![Impact::ReloadEngine],
-                Action::Start => stopped_engine::impacts_of_start(context),
-                Action::Restart | Action::Stop => vec![Impact::RestartEngine],
-            },
-
             Self::Service(edit) => {
                 update_impacts(&edit.id, Some(edit.new_spec()?), context).await?
             }
             Self::Config(swap) => update_impacts(&swap.service, None, context).await?,
             Self::MeshPorts(ports) => update_impacts(&ports.id, None, context).await?,
-
-            Self::NodeLabel(label) => vec![Impact::LabelNode {
-                node: label.id.as_str().into(),
-                label: label.label.clone(),
-                value: Some(label.after.clone()),
-            }],
-            Self::Availability(change) => vec![Impact::SetAvailability {
-                node: change.id.as_str().into(),
-                to: change.after.clone(),
-            }],
-            Self::Demote(manager) => vec![Impact::Demote(manager.id.as_str().into())],
-            Self::NodeRemove(entry) => vec![
-                Impact::Demote(entry.id.as_str().into()),
-                Impact::RemoveNode(entry.id.as_str().into()),
-            ],
-
-            Self::Unlock(_) => {
-                let mut impacts = stopped_engine::impacts_on_tasks(context);
-                // An unlock changes no address on which dockerd publishes ports.
-                impacts.retain(|impact| !matches!(impact, Impact::PublishAgain(_)));
-                impacts.push(Impact::Unlock);
-                impacts
-            }
+            // Leaving restarts dockerd if the engine does not release the gossip port.
+            Self::Leave(_) => vec![Impact::RestartEngine],
+            Self::NewCluster(_) => forced_cluster_impacts(context).await?,
             Self::Join(join) => vec![Impact::Join {
                 availability: text(&join.request["Availability"]).to_owned(),
             }],
-            // Leaving restarts dockerd if the engine does not release the gossip port.
-            Self::Leave(_) => vec![Impact::RestartEngine, Impact::Leave],
-            Self::NewCluster(_) => forced_cluster_impacts(context).await?,
-            Self::Forget(_) | Self::Init(_) | Self::StateInstall(_) => vec![Impact::ReplaceState],
+            // A backup and a restore have these without a change.
+            Self::Engine(engine) if engine.action == Action::Stop => vec![Impact::RestartEngine],
+            Self::StateInstall(_) => vec![Impact::ReplaceState],
             Self::Revive(_) => vec![Impact::ReplaceState, Impact::Unlock],
-            Self::Unversioned(_) => vec![self.unknown_impact()],
+            _ => Vec::new(),
         })
     }
 
@@ -138,7 +116,7 @@ impl Operation {
                 .await?
             }
             // These replace the tasks of the service in either direction.
-            Self::Config(_) | Self::MeshPorts(_) => self.impacts(context).await?,
+            Self::Config(_) | Self::MeshPorts(_) => self.local_impacts(context).await?,
 
             Self::NodeLabel(label) => vec![Impact::LabelNode {
                 node: label.id.as_str().into(),
@@ -194,10 +172,7 @@ fn file_edit_impacts(edit: &FileEdit) -> Vec<Impact> {
         });
     }
     // Only daemon.json is validated.
-    if let Some(validation) = &edit.validation {
-        if !validation.rejected_keys.is_empty() {
-            impacts.push(Impact::CorrectOption);
-        }
+    if edit.validation.is_some() {
         impacts.push(Impact::WriteDaemonJson(
             swarm_redaction::redact(&after).into_owned(),
         ));

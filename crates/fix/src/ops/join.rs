@@ -1,6 +1,5 @@
 //! Joining a swarm, or creating a new one.
 
-use super::leave::plan_leave;
 use super::membership::{
     CERTIFICATE, SETTLE_TIMEOUT, address_if_held, address_of, ensure_advertisable, known_managers,
     local_state, recorded_settings,
@@ -17,6 +16,7 @@ use std::path::Path;
 use std::time::Duration;
 use swarm_collect::with_port;
 use swarm_facts::join::{RootCa, TlsHandshake, Token};
+use swarm_model::Change;
 use swarm_model::remedies::rejoin::role_name;
 use swarm_options::Level;
 
@@ -112,8 +112,7 @@ impl PlannedOperations {
             )));
         }
 
-        let force = false;
-        plan_leave(self, force, context).await?;
+        self.add(&Change::Leave { force: false }, context).await?;
         let advertise = None;
         let as_manager = false;
         plan_join(self, advertise, as_manager, availability, context).await

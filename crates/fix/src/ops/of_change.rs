@@ -14,7 +14,12 @@ use swarm_model::{Change, FirewallChange};
 impl PlannedOperations {
     pub(crate) async fn add(&mut self, change: &Change, context: &FixContext<'_>) -> Result<()> {
         for part in change.parts() {
+            // A change may need no operation, or may only alter the edit of a file that is planned already.
+            let before = self.digest();
             self.add_part(part, context).await?;
+            if self.digest() != before {
+                self.push_change(part.clone());
+            }
         }
         Ok(())
     }

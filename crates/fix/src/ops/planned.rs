@@ -10,20 +10,22 @@ use crate::spec::diff::ServiceDiff;
 use crate::stack_file;
 use std::path::Path;
 use swarm_forecast::{Impact, Pin};
-use swarm_model::Step;
 use swarm_model::paths::Platform;
+use swarm_model::{Change, Step};
 
 /// The operations of a plan, in order.
 #[derive(Default)]
 pub struct PlannedOperations {
     pub(crate) operations: Vec<Operation>,
+    /// The changes that need an operation, each with the index of its last one.
+    pub(super) changes: Vec<(usize, Change)>,
     /// Notes that the user has to read before agreeing.
     pub(crate) notes: Vec<String>,
     /// The pins that no operation has made yet. A pin is a constraint that keeps a task on the node that has its data.
     pub(super) pins: Vec<Pin>,
     /// What the steps ask of services, until [`Self::add_service_updates`] has made operations of it.
     pub(super) service_requests: Vec<ServiceRequest>,
-    /// Impacts for the forecast that belong to no single operation.
+    /// Impacts for the forecast that belong to no change, such as a move of the swarm.
     pub(crate) further_impacts: Vec<Impact>,
     /// The changed settings of services.
     pub(crate) services: Vec<ServiceDiff>,
@@ -166,6 +168,19 @@ impl PlannedOperations {
             stack_file::apply_diff(text, diff, name)
                 .map_err(|obstacle| refused(obstacle.to_string()))
         })
+    }
+
+    /// Notes the change that the latest operations carry out.
+    pub(super) fn push_change(&mut self, change: Change) {
+        let last = self.operations.len().checked_sub(1);
+        self.changes.extend(last.map(|last| (last, change)));
+    }
+
+    pub(super) fn insert(&mut self, index: usize, operation: Operation) {
+        self.operations.insert(index, operation);
+        for (last, _) in &mut self.changes {
+            *last += usize::from(*last >= index);
+        }
     }
 
     pub(super) fn push(&mut self, operation: Operation) {

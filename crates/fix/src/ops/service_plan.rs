@@ -125,8 +125,7 @@ impl PlannedOperations {
 
         for (inserted, request) in requests.iter().enumerate() {
             let edit = plan_edit(self, request, context).await?;
-            self.operations
-                .insert(request.position + inserted, Operation::Service(edit));
+            self.insert(request.position + inserted, Operation::Service(edit));
         }
         Ok(())
     }
@@ -169,7 +168,7 @@ async fn plan_edit(
         .pins
         .iter()
         .position(|pin| pin.service == before.name());
-    let is_only_pin = after == before && pin_index.is_some();
+    let is_only_pin = !after.differs_from(&before) && pin_index.is_some();
 
     let mut pinned = None;
     if let Some(index) = pin_index {
@@ -235,7 +234,7 @@ async fn describe_edit(
     let diff = ServiceDiff::new(before, after, owner, &networks);
 
     let previous = ServiceSpec::previous(&request.service);
-    let overwrites_previous_spec = previous.is_some_and(|previous| previous != *after);
+    let overwrites_previous_spec = previous.is_some_and(|previous| previous.differs_from(after));
     if before.is_job() || overwrites_previous_spec {
         planned.notes.push(side_effects(
             &diff.service,
@@ -269,7 +268,7 @@ fn add_pin(
     let mut old_with_pin = before.clone();
     old_with_pin.apply(&pin)?;
     after.apply(&pin)?;
-    Ok((old_with_pin != *after).then_some(old_with_pin))
+    Ok(old_with_pin.differs_from(after).then_some(old_with_pin))
 }
 
 fn mount_of_overlapping_tasks(before: &ServiceSpec, after: &ServiceSpec) -> Option<String> {

@@ -136,7 +136,6 @@ async fn revert_firewall(
 ) -> Result<()> {
     let edit = FirewallEdit {
         argv: Vec::new(),
-        impact: None,
         applied,
         inverse,
         store,

@@ -104,6 +104,10 @@ impl ServiceSpec {
         found.iter().any(|difference| is_meant(difference.part))
     }
 
+    pub(crate) fn differs_from(&self, other: &Self) -> bool {
+        self.differs_in(other, |_| true)
+    }
+
     pub(crate) fn has_endpoint_of(&self, other: &Self) -> bool {
         !self.differs_in(other, Part::is_of_endpoint)
     }

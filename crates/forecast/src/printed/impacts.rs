@@ -1,10 +1,9 @@
-//! What a change does to the swarm.
+//! The impacts of a printed step, with the facts of its node filled in.
 
-use crate::{Impact, ServiceUpdate, Site};
+use crate::{Impact, Site, impacts_of};
 use serde_json::Value;
-use swarm_facts::engine::EngineAction;
 use swarm_facts::{NodeId, only};
-use swarm_model::{Change, CheckContext, Effect, FirewallChange, ServiceChange, Step};
+use swarm_model::{Change, CheckContext, Effect, Step};
 
 /// `earlier` are the impacts of the steps before this one.
 pub(crate) fn impacts_of_step(
@@ -20,7 +19,14 @@ pub(crate) fn impacts_of_step(
         {
             break;
         }
-        impacts.extend(impacts_of(change, site, earlier, ctx));
+        impacts.extend(match change {
+            Change::RepairJson { .. } => repair_daemon_json(site),
+            Change::EditJson { pointer, to, .. } => {
+                edit_daemon_json(pointer, to.as_deref(), site, earlier)
+            }
+            _ => None,
+        });
+        impacts.extend(impacts_of(change, &|node| node_id(node, ctx)));
     }
 
     // Only the step can say that a written command restarts dockerd. Advice without a command has no impact.
@@ -29,118 +35,6 @@ pub(crate) fn impacts_of_step(
         impacts.insert(0, Impact::RestartEngine);
     }
     impacts
-}
-
-fn impacts_of(
-    change: &Change,
-    site: &Site<'_>,
-    earlier: &[&Impact],
-    ctx: &CheckContext<'_>,
-) -> Vec<Impact> {
-    let on_node = |node: &str, impact: &dyn Fn(NodeId) -> Impact| {
-        Vec::from_iter(node_id(node, ctx).map(impact))
-    };
-    let label_node = |node: &str, label: &String, value: Option<&String>| {
-        on_node(node, &|node| Impact::LabelNode {
-            node,
-            label: label.clone(),
-            value: value.cloned(),
-        })
-    };
-    match change {
-        Change::SetSysctl { key, to } => Impact::of_sysctl(key, to),
-        Change::LoadModule { .. }
-        | Change::StartUnit { .. }
-        | Change::EnableUnit { .. }
-        | Change::CreateGatewayBridge { .. }
-        | Change::CreateFolder { .. }
-        | Change::EditFile { .. }
-        | Change::StartContainer { .. }
-        | Change::ConnectContainer { .. } => vec![Impact::Configure],
-        Change::Engine { action, .. } => match action {
-            EngineAction::Start => vec![Impact::StartEngine],
-            EngineAction::Reload => vec![Impact::ReloadEngine],
-            EngineAction::Restart | EngineAction::Stop => vec![Impact::RestartEngine],
-            EngineAction::Status => Vec::new(),
-        },
-        Change::RepairJson { .. } => Vec::from_iter(repair_daemon_json(site)),
-        Change::RemoveLiveRestoreFlag => vec![Impact::RemoveLiveRestoreFlag],
-        Change::EditJson {
-            pointer,
-            to,
-            rejected,
-            ..
-        } => {
-            let edit = edit_daemon_json(pointer, to.as_deref(), site, earlier);
-            edit.into_iter()
-                .chain(rejected.then_some(Impact::CorrectOption))
-                .collect()
-        }
-        Change::Firewall { .. } | Change::AllowPort { .. } | Change::AcceptPort { .. } => {
-            let changes = change.firewall_changes();
-            changes.iter().map(firewall_edit).collect()
-        }
-        Change::AddAddress {
-            device,
-            addr,
-            prefix,
-            ..
-        } => vec![Impact::of_new_address(device, *addr, *prefix)],
-
-        Change::UpdateService { service, .. }
-        | Change::SetVariable { service, .. }
-        | Change::SetImage { service }
-        | Change::ReplaceConfig { service, .. } => {
-            update_impacts(service, change.service_changes())
-        }
-        Change::RollBack { service } => vec![service_update(service, vec![ServiceChange::Force])],
-        Change::RemoveService { service } => {
-            vec![service_update(service, vec![ServiceChange::Replicas(0)])]
-        }
-        Change::CreateIngress { subnet: None, .. } => vec![Impact::CreateIngress],
-        Change::CreateIngress { .. } | Change::RemoveNetwork { .. } => vec![Impact::Configure],
-        // Each service with a published port is updated, which replaces its tasks.
-        Change::RecreateIngress { published, .. } => published
-            .iter()
-            .map(|(service, _)| service_update(service, vec![ServiceChange::Force]))
-            .collect(),
-
-        Change::SetAvailability { id, to, .. } => on_node(id, &|node| Impact::SetAvailability {
-            node,
-            to: to.clone(),
-        }),
-        Change::LabelNode { node, label, value } => label_node(node, label, Some(value)),
-        Change::UnlabelNode { node, label } => label_node(node, label, None),
-        Change::Promote { node } => on_node(node, &Impact::Promote),
-        Change::Demote { name, id } => on_node(id.as_ref().unwrap_or(name), &Impact::Demote),
-        Change::RemoveNode { id, .. } => {
-            let node = node_id(id, ctx).unwrap_or_else(|| id.as_str().into());
-            vec![Impact::Demote(node.clone()), Impact::RemoveNode(node)]
-        }
-
-        Change::Unlock => vec![Impact::Unlock],
-        Change::Leave { .. } => vec![Impact::Leave],
-        Change::Join { .. } => vec![Impact::Join {
-            availability: "active".into(),
-        }],
-        Change::ForceNewCluster { .. } => vec![Impact::ForceCluster(Vec::new())],
-        Change::RenewCertificate { .. } => vec![Impact::RestartEngine, Impact::ReplaceState],
-        Change::Init { .. } | Change::Several(_) | Change::Written { .. } => Vec::new(),
-    }
-}
-
-fn firewall_edit(change: &FirewallChange) -> Impact {
-    Impact::of_firewall_change(change).unwrap_or_else(|| unknown_effect_of(&change.command()))
-}
-
-fn unknown_effect_of(command: &str) -> Impact {
-    Impact::Unknown(format!(
-        "the doctor cannot work out the effect of `{command}`"
-    ))
-}
-
-fn service_update(service: &str, changes: Vec<ServiceChange>) -> Impact {
-    Impact::UpdateService(ServiceUpdate::with_changes(service, changes))
 }
 
 fn repair_daemon_json(site: &Site<'_>) -> Option<Impact> {
@@ -171,22 +65,6 @@ fn edit_daemon_json(
         None => parent.remove(key),
     };
     Some(Impact::WriteDaemonJson(options.to_string()))
-}
-
-fn update_impacts(service: &str, changes: Vec<ServiceChange>) -> Vec<Impact> {
-    let mut impacts = Vec::new();
-    for change in &changes {
-        match change {
-            // The user has yet to choose the node.
-            ServiceChange::Constraint(constraint) if constraint.ends_with("==NODE") => {
-                return Vec::new();
-            }
-            ServiceChange::Unknown(option, _) => impacts.push(unknown_effect_of(option)),
-            _ => {}
-        }
-    }
-    impacts.push(service_update(service, changes));
-    impacts
 }
 
 fn node_id(name_or_id: &str, ctx: &CheckContext<'_>) -> Option<NodeId> {
