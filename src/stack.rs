@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use swarm_collect::StackFile;
 use swarm_diagnosis::Examination;
-use swarm_diagnosis::judge::{Diagnosis, Extent};
+use swarm_diagnosis::judge::{Diagnosis, Extent, Verdict};
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::{ExtraFacts, Inquiry};
 use swarm_facts::{FactGroup, GapReason, Snapshot, Vantage};
@@ -66,14 +66,14 @@ pub(crate) async fn examine_offline(
     diagnosis
         .notes
         .push("nodes, ports in use and external resources are not checked offline".into());
-    note_unread(&mut diagnosis);
+    diagnosis.notes.extend(notes_on_unread(&diagnosis.verdicts));
     Ok((snapshot, diagnosis))
 }
 
-/// Notes what a stack needs and this host cannot see, such as a folder on another node.
-pub(crate) fn note_unread(diagnosis: &mut Diagnosis) {
+/// What a stack needs and this host cannot see, such as a folder on another node.
+pub(crate) fn notes_on_unread(verdicts: &[Verdict]) -> BTreeSet<String> {
     let mut unread = BTreeSet::new();
-    for verdict in &diagnosis.verdicts {
+    for verdict in verdicts {
         for (_, gap) in &verdict.unknown {
             if gap.source.need == FactGroup::Stack
                 && let GapReason::NotAsked { reason } = &gap.why
@@ -82,5 +82,5 @@ pub(crate) fn note_unread(diagnosis: &mut Diagnosis) {
             }
         }
     }
-    diagnosis.notes.extend(unread);
+    unread
 }

@@ -1,11 +1,10 @@
 //! Finds what would fail when a node joins or a stack is deployed. If nothing would, the diagnosis gets the command to run.
 
 mod inputs;
-mod needs;
 mod next_steps;
 
 use crate::cli::{Preflight, Scope};
-use crate::stack::{examine_offline, examine_stack, note_unread};
+use crate::stack::{examine_offline, examine_stack, notes_on_unread};
 use crate::user_file;
 use inputs::StackInput;
 use swarm_diagnosis::Examination;
@@ -44,11 +43,12 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
         clocks: false,
     };
 
+    let policy = &Policy {
+        is_for_release: true,
+        ..policy.clone()
+    };
     let (snapshot, mut diagnosis) = examine_target(preflight, policy, asked).await?;
     diagnosis.notes.extend(notes);
-    if snapshot.stack.peek().is_some() {
-        needs::set_aside_what_is_not_needed(&mut diagnosis, &snapshot);
-    }
     let plan = diagnosis.plan.as_ref();
     if let Some(plan) = plan.filter(|plan| !plan.candidates.is_empty()) {
         return Err(ExpectedError::usage(format!(
@@ -124,7 +124,7 @@ async fn examine_target(
     diagnosis.timeline = None;
     if !is_for_stack || snapshot.hosts.iter().any(is_node) {
         if is_for_stack {
-            note_unread(&mut diagnosis);
+            diagnosis.notes.extend(notes_on_unread(&diagnosis.verdicts));
         }
         return Ok((snapshot, diagnosis));
     }

@@ -54,15 +54,20 @@ pub fn judge_text(
         adopt_findings(&mut explained.answers, of_engines, &paste);
     }
 
-    let mut diagnosis = add_known_errors(of_engines, &explained.answers, &origin, policy);
-    if let Some(diagnosis) = &mut diagnosis {
-        arrange_like(&explained.answers, &mut diagnosis.findings);
-        diagnosis.extent = Extent::Files(vec![name.to_owned()]);
-        diagnosis.notes.extend(notes_on_unread(&explained, name));
-        diagnosis
-            .output
-            .add_pasted(quoted_output(&paste, &explained.answers));
-    }
+    let diagnosis =
+        add_known_errors(of_engines, &explained.answers, &origin, policy).map(|judged| {
+            let mut output = judged.output;
+            output.add_pasted(quoted_output(&paste, &explained.answers));
+            let mut notes = judged.notes;
+            notes.extend(notes_on_unread(&explained, name));
+            Diagnosis {
+                findings: arranged_like(&explained.answers, judged.findings),
+                extent: Extent::Files(vec![name.to_owned()]),
+                notes,
+                output,
+                ..judged
+            }
+        });
     Ok(JudgedText {
         explained,
         diagnosis,
@@ -233,7 +238,7 @@ fn add_known_errors(
 }
 
 /// Sorts the causes like their answers, and puts those that follow from the first below it.
-fn arrange_like(answers: &[ExplainedError], causes: &mut Vec<Cause>) {
+fn arranged_like(answers: &[ExplainedError], mut causes: Vec<Cause>) -> Vec<Cause> {
     let position = |cause: &Cause| {
         answers
             .iter()
@@ -241,7 +246,7 @@ fn arrange_like(answers: &[ExplainedError], causes: &mut Vec<Cause>) {
     };
     causes.sort_by_cached_key(|cause| position(cause).unwrap_or(usize::MAX));
     if causes.first().and_then(position) != Some(0) {
-        return;
+        return causes;
     }
 
     let follows = |cause: &mut Cause| position(cause).is_some_and(|at| answers[at].follows);
@@ -254,6 +259,7 @@ fn arrange_like(answers: &[ExplainedError], causes: &mut Vec<Cause>) {
         causes[0].consequences.push(finding);
         causes[0].consequences.extend(consequences);
     }
+    causes
 }
 
 fn report(error: &ExplainedError, origin: &str) -> Findings<'static> {

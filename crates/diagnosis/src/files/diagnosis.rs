@@ -5,7 +5,7 @@ use crate::policy::Policy;
 use swarm_facts::artifact::Artifact;
 use swarm_facts::bundle::{self, ArtifactStatus, Bundle, Manifest};
 use swarm_facts::{FactGroup, GapReason, Timestamp, Vantage};
-use swarm_model::{Check, CheckContext, Findings, Meta, Target};
+use swarm_model::{Check, CheckContext, Findings, Meta};
 
 /// Adds the diagnosis of one more file.
 pub fn combine(mut combined: Diagnosis, next: Diagnosis) -> Diagnosis {
@@ -104,20 +104,7 @@ pub(crate) fn judge_file<'c>(
     diagnosis
         .notes
         .push(format!("{path} was checked for {scope}"));
-    address_edits_to_this_host(&mut diagnosis, path);
     diagnosis
-}
-
-/// The file stands for a host in its bundle, but a step cannot be carried out "on" a file.
-fn address_edits_to_this_host(diagnosis: &mut Diagnosis, path: &str) {
-    let causes = diagnosis.findings.iter_mut();
-    let remedies = causes.filter_map(|cause| cause.finding.remedy.as_mut());
-    for step in remedies.flat_map(|remedy| &mut remedy.steps) {
-        let node = &mut step.on;
-        if *node == Target::Node(path.into()) {
-            *node = Target::Described("this host");
-        }
-    }
 }
 
 /// Applies the user's policy to findings that needed no bundle.

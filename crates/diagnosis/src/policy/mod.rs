@@ -63,6 +63,8 @@ pub struct Policy {
     pub forbids_requests: bool,
     /// Whether a run may log in to a node at which a finding points. `None` leaves that to a question at a terminal.
     pub allows_ssh: Option<bool>,
+    /// Whether, beside a stack file, only those faults count that stand in the way of its release.
+    pub is_for_release: bool,
     /// What a question asks about.
     pub interest: Interest,
     /// Notices about checks that the user named by an old id.
@@ -156,6 +158,7 @@ impl Policy {
             sites: None,
             forbids_requests: file.requests == Some(false),
             allows_ssh: file.ssh,
+            is_for_release: false,
             interest: Interest::default(),
             notices,
         };

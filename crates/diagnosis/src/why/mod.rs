@@ -14,7 +14,6 @@ mod connection;
 mod deployment;
 mod entrance;
 mod explanation;
-mod narrow;
 mod node;
 mod question;
 mod request;

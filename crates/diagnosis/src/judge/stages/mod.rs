@@ -7,11 +7,13 @@
 //! | --- | --- |
 //! | [`assess`] | which findings stand beside the vitals, and how severe they are |
 //! | [`explain`] | what is known about the cause of each |
-//! | [`rank`] | which count, and which follow from others |
+//! | [`rank`] | which count for the question, and which follow from others |
 //! | [`advise`] | how the remedies of the root causes apply to this swarm |
 //! | [`present`] | what a report shows, without secrets, and which further looks the run wants |
+//! | [`answer`] | for a question of `why` only: what is left of the diagnosis beside its hops |
 
 mod advise;
+mod answer;
 mod assess;
 mod explain;
 mod present;

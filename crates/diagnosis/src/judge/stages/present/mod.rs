@@ -19,7 +19,10 @@ use std::time::Duration;
 use swarm_facts::FactGroup;
 use swarm_facts::bundle::Manifest;
 use swarm_model::tasks::state::Phase;
-use swarm_model::{CheckContext, Finding};
+use swarm_model::{CheckContext, Finding, Severity};
+
+/// The most faults that a plan names although its release does not need their repair.
+const MAX_EARLIER_FAULTS: usize = 3;
 
 pub(super) fn present(Advised(ranked): Advised<'_>, map: Map, case: Case<'_, '_>) -> Diagnosis {
     let Case {
@@ -74,6 +77,24 @@ pub(super) fn present(Advised(ranked): Advised<'_>, map: Map, case: Case<'_, '_>
     let mut notes = notes::notes(&remarks, &causes, case);
     notes.extend(secrets.warning_for(reported.iter().copied()));
 
+    let mut verdicts =
+        verdicts::verdicts(&checks, &reported, &ignored, &remarks.settled_gaps, case);
+    if let Some(unneeded) = &remarks.unneeded {
+        verdicts.retain(|verdict| !unneeded.covers(verdict, &causes));
+        let errors = unneeded
+            .causes
+            .iter()
+            .filter(|cause| cause.severity() == Severity::Error);
+        notes.extend(errors.take(MAX_EARLIER_FAULTS).map(|cause| {
+            // A plan is pasted into pull requests, so its notes quote no more of a log than a ticket does.
+            let mut shared = cause.finding.clone();
+            if output.may_be_quoted_in(&shared) {
+                shared.mask_secrets(&output.unmatched_words(), ctx.snapshot);
+            }
+            format!("before this deployment, {}", written(shared).summary)
+        }));
+    }
+
     let mut diagnosis = Diagnosis {
         header: case.header.clone(),
         extent: policy.selection.extent(),
@@ -87,7 +108,7 @@ pub(super) fn present(Advised(ranked): Advised<'_>, map: Map, case: Case<'_, '_>
             .peek()
             .and_then(|stack| stack.plan.clone()),
         requested: Requested::all(ctx),
-        verdicts: verdicts::verdicts(&checks, &reported, &ignored, &remarks.settled_gaps, case),
+        verdicts,
         wanted: Vec::new(),
         findings: causes,
         observed,

@@ -1,5 +1,6 @@
 //! Sets the ignored findings aside, and groups the others under their root causes, the worst first.
 
+mod needed;
 mod selected;
 mod unread;
 mod upgrades;
@@ -30,6 +31,7 @@ pub(super) struct Remarks {
     pub(super) settled_gaps: Vec<GapReason>,
     /// An outage of another node that may have the cause which the user asks about.
     pub(super) outage_elsewhere: Option<Gap>,
+    pub(super) unneeded: Option<needed::Unneeded>,
     pub(super) outside_selection: Option<String>,
     pub(super) unread_settings: Option<String>,
     pub(super) on_ignores: Vec<String>,
@@ -76,6 +78,7 @@ pub(super) fn rank<'c>(Explained(assessed): Explained<'c>, case: Case<'_, '_>) -
     let causes = model.root_causes(&is_counted, &metas);
     let outage_elsewhere = find_outage_elsewhere(&causes, &policy.selection, ctx);
     let (causes, outside_selection) = selected::selected(causes, &policy.selection, &vitals, ctx);
+    let (causes, unneeded) = needed::needed(causes, case);
     model.log_ranking(&causes);
     let (causes, unread_settings) = unread::pointing_at_nodes(causes, &unread_settings(ctx));
     let (causes, upgrade) = upgrades::with_last_upgrade(causes, ctx.snapshot);
@@ -83,6 +86,7 @@ pub(super) fn rank<'c>(Explained(assessed): Explained<'c>, case: Case<'_, '_>) -
     let remarks = Remarks {
         settled_gaps,
         outage_elsewhere,
+        unneeded,
         outside_selection,
         unread_settings,
         on_ignores,

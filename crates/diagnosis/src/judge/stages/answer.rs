@@ -2,9 +2,9 @@
 //!
 //! An answer is a list of *hops*: steps that have to work, such as "db resolves".
 
-use super::{Explanation, Hop, State};
-use crate::judge::{Diagnosis, Status, Verdict};
+use crate::judge::{Cause, Diagnosis, Extent, Status, Verdict};
 use crate::policy::Policy;
+use crate::why::{Explanation, Hop, State};
 use std::time::Duration;
 use swarm_checks::service::UNEXPLAINED_FAILURE;
 use swarm_facts::{FactGroup, Gap, GapReason, Source};
@@ -12,48 +12,38 @@ use swarm_model::{Evidence, Findings, Severity, Subject};
 
 impl Explanation {
     /// Narrows a diagnosis to this question: the findings behind the broken hops, and a verdict for each other hop.
-    pub fn narrow(&self, mut diagnosis: Diagnosis, policy: &Policy) -> Diagnosis {
+    pub fn narrow(&self, diagnosis: Diagnosis, policy: &Policy) -> Diagnosis {
         let source = Source {
             need: FactGroup::Services,
             artifact: String::new(),
             origin: format!("why {}", self.question),
         };
-        diagnosis.extent = crate::judge::Extent::Narrowed(vec![self.question.clone()]);
-
         let broken = self.hops.iter().find(|hop| hop.state == State::Broken);
-        diagnosis.findings = if broken.is_some() {
-            self.causes.clone()
-        } else {
-            Vec::new()
-        };
-        // A mere warning for the swarm, such as a rollback, is an error for the question that it breaks.
-        if let Some(first) = diagnosis.findings.first_mut() {
-            first.finding.severity = Severity::Error;
-        }
+        let findings = broken.map_or_default(|_| self.failing_causes());
 
         // Of the run's checks, only those with a remaining finding keep their verdict.
-        let mut verdicts = Vec::new();
-        for mut verdict in std::mem::take(&mut diagnosis.verdicts) {
-            let worst = diagnosis
-                .all_findings()
-                .filter(|finding| finding.check == verdict.check)
-                .map(|finding| finding.severity)
-                .max();
-            if let Some(worst) = worst {
-                verdict.status = worst.into();
-                verdict.unknown.clear();
-                verdicts.push(verdict);
-            }
-        }
-        for hop in self.hops.iter().filter(|hop| hop.state != State::Broken) {
-            verdicts.push(self.verdict_for(hop, &source));
-        }
-        diagnosis.verdicts = verdicts;
-        diagnosis.ignored.clear();
+        let of_checks = diagnosis.verdicts.iter().filter_map(|verdict| {
+            let all = findings.iter().flat_map(Cause::findings);
+            let own = all.filter(|finding| finding.check == verdict.check);
+            Some(Verdict {
+                status: own.map(|finding| finding.severity).max()?.into(),
+                unknown: Vec::new(),
+                ..verdict.clone()
+            })
+        });
+        let other_hops = self.hops.iter().filter(|hop| hop.state != State::Broken);
+        let of_hops = other_hops.map(|hop| self.verdict_for(hop, &source));
+        let narrowed = Diagnosis {
+            extent: Extent::Narrowed(vec![self.question.clone()]),
+            verdicts: of_checks.chain(of_hops).collect(),
+            findings,
+            ignored: Vec::new(),
+            ..diagnosis
+        };
 
         // A broken hop must fail the run, even if no check explains it.
         if let Some(hop) = broken
-            && diagnosis.findings.is_empty()
+            && narrowed.findings.is_empty()
         {
             let mut out = Findings::new(UNEXPLAINED_FAILURE);
             out.report(
@@ -64,9 +54,18 @@ impl Explanation {
                     shown: hop.detail.clone(),
                 },
             );
-            diagnosis = diagnosis.with_first(out, policy);
+            return narrowed.with_first(out, policy);
         }
-        diagnosis
+        narrowed
+    }
+
+    /// A mere warning for the swarm, such as a rollback, is an error for the question that it breaks.
+    fn failing_causes(&self) -> Vec<Cause> {
+        let mut causes = self.causes.clone();
+        if let Some(first) = causes.first_mut() {
+            first.finding.severity(Severity::Error);
+        }
+        causes
     }
 
     /// An unknown hop makes the run incomplete only if no other hop is broken.
