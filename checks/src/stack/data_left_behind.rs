@@ -34,12 +34,11 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
-    let services = ctx.snapshot.services.get()?;
+    let updated = updated_services(ctx)?;
     let plan = plan_of(stack)?;
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
 
-    let updated = updated_services(plan, compose, services);
     volumes::report_dropped(stack, compose, plan, &updated, ctx, out);
     moves::report_moves(stack, &updated, ctx, out);
     Ok(())

@@ -234,11 +234,11 @@ struct Updated<'a> {
     running: &'a Service,
 }
 
-fn updated_services<'a>(
-    plan: &'a Plan,
-    compose: &'a Compose,
-    services: &'a [Service],
-) -> Vec<Updated<'a>> {
+fn updated_services<'a>(ctx: &CheckContext<'a>) -> Result<Vec<Updated<'a>>, Gap> {
+    let stack = ctx.snapshot.stack.get()?;
+    let compose = parsed_compose(stack)?;
+    let services = ctx.snapshot.services.get()?;
+    let plan = plan_of(stack)?;
     let in_file = BTreeMap::from_iter(
         compose
             .services
@@ -257,7 +257,7 @@ fn updated_services<'a>(
             running: running.get(&update.name)?,
         })
     });
-    updated.collect()
+    Ok(updated.collect())
 }
 
 /// Empty if the service has no image.

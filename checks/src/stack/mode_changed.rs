@@ -1,7 +1,4 @@
-use super::{
-    Updated, parsed_compose, plan_of, quote_stack_line, stack_file_names, subject_of,
-    updated_services,
-};
+use super::{Updated, quote_stack_line, stack_file_names, subject_of, updated_services};
 use swarm_facts::workload::Part;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
@@ -29,14 +26,13 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = parsed_compose(stack)?;
     let services = ctx.snapshot.services.get()?;
 
     for Updated {
         plan,
         in_file: service,
         running,
-    } in updated_services(plan_of(stack)?, compose, services)
+    } in updated_services(ctx)?
     {
         let change = plan.changes.iter().find(|change| change.part == Part::Mode);
         let Some((now, next)) = change.and_then(|it| it.old.as_ref().zip(it.new.as_ref())) else {

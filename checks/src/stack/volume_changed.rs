@@ -31,8 +31,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
     let services = ctx.snapshot.services.get()?;
+    let updated = updated_services(ctx)?;
     let plan = plan_of(stack)?;
-    let updated = updated_services(plan, compose, services);
     // The mount of a deployed service is the only record of the old options.
     let changed = Vec::from_iter(updated.iter().flat_map(|it| {
         let mounts = it.running.mounts.iter();

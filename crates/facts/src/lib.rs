@@ -41,7 +41,7 @@ mod system;
 mod util;
 
 // The private folders only group the sources. Other crates use their modules directly, as in `swarm_facts::service`.
-pub use cluster::{hidden, join, join_progress, panel, raft_frame, service, swarm};
+pub use cluster::{hidden, join, join_progress, panel, raft_frame, service, swarm, versions};
 pub use compose::{dotenv, plan, stack};
 pub use examination::{detail, other_nodes, own_service, program};
 pub use net::{gossip_capture, link, loss, network, overlay};

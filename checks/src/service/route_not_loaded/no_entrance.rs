@@ -103,7 +103,7 @@ fn report_dropped_sites(
     );
 
     // A new image that leaves the service unreachable is probably a mistake, so this is an error.
-    let has_new_image = service.previous_image.as_ref() != Some(&service.image);
+    let has_new_image = service.replaced_image().is_some();
     let is_unreachable = service.ports.is_empty() && !has_clients(service, ctx);
 
     let severity = if has_new_image && is_unreachable {

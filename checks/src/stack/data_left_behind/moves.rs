@@ -197,7 +197,9 @@ fn report_local_data<'a>(
     );
     // A folder may be shared storage, and each of several replicas already has data of its own.
     let has_own_copies = running.replicas > Some(1) && !data.source().contains(".Task.Slot");
-    let is_moved = running.placement.constraints != constraints_of(in_file);
+    let is_moved = service.plan.changes.iter().any(|it| {
+        it.part == Part::Placement && it.path.last().is_some_and(|key| key == "constraints")
+    });
     // No task has to show the node with the data if the old constraints rule out each new one.
     let placements = [&running.placement.constraints, &constraints_of(in_file)];
     let mut nodes = ctx.snapshot.nodes.items().iter();

@@ -12,7 +12,7 @@ use swarm_model::phrase::join_names;
 use swarm_model::placement::{accepts_tasks, satisfies_constraints};
 use swarm_model::tasks::disposable::{holds_data, is_disposable};
 use swarm_model::tasks::local_data::{LocalData, data_holders, may_have_run};
-use swarm_model::{CheckContext, Findings, Remedy, Severity, Target};
+use swarm_model::{CheckContext, Finding, Findings, Remedy, Severity, Target};
 
 struct Release<'a> {
     stack: &'a Sourced<Stack>,
@@ -94,6 +94,20 @@ pub(super) fn report_dropped<'a>(
 }
 
 impl<'a> Release<'a> {
+    fn report<'o>(
+        &self,
+        service: &StackService,
+        line: u32,
+        summary: String,
+        out: &'o mut Findings<'_>,
+    ) -> &'o mut Finding {
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(self.stack, line),
+        )
+    }
+
     fn report_mount(
         &self,
         running: &'a Service,
@@ -129,11 +143,7 @@ impl<'a> Release<'a> {
             }
         };
 
-        let finding = out.report(
-            subject_of(in_file),
-            summary,
-            quote_stack_line(self.stack, line),
-        );
+        let finding = self.report(in_file, line, summary, out);
         // A folder may hold only settings.
         if is_folder {
             finding.severity(Severity::Warning);
@@ -165,13 +175,9 @@ impl<'a> Release<'a> {
                 "{} returns to its earlier {target}, and what it has written since stays in {source}",
                 running.name
             );
-            out.report(
-                subject_of(in_file),
-                summary,
-                quote_stack_line(self.stack, in_file.name.line),
-            )
-            .severity(Severity::Warning)
-            .remedy(remedy!("stack/merge-data", Target::AnyManager, source));
+            self.report(in_file, in_file.name.line, summary, out)
+                .severity(Severity::Warning)
+                .remedy(remedy!("stack/merge-data", Target::AnyManager, source));
         }
     }
 
@@ -212,11 +218,8 @@ impl<'a> Release<'a> {
             if plan.changes.iter().any(names_path) {
                 return;
             }
-            // A new config may name the new path. A return to the earlier path is the repair of such a move.
-            let may_follow = plan
-                .changes
-                .iter()
-                .any(|it| it.part == Part::Config || (it.part == Part::Mount && it.undoes_update));
+            // A new config may name the new path.
+            let may_follow = plan.changes.iter().any(|it| it.part == Part::Config);
             let summary = format!(
                 "{} would find {target} empty, because {source} moves to {}",
                 running.name, moved.value.target
@@ -228,17 +231,13 @@ impl<'a> Release<'a> {
                 source,
                 target
             );
-            out.report(
-                subject_of(in_file),
-                summary,
-                quote_stack_line(self.stack, moved.line),
-            )
-            .severity(if may_follow {
-                Severity::Warning
-            } else {
-                Severity::Error
-            })
-            .remedy(remedy.then([mark_as_disposable(in_file, target)]));
+            self.report(in_file, moved.line, summary, out)
+                .severity(if may_follow {
+                    Severity::Warning
+                } else {
+                    Severity::Error
+                })
+                .remedy(remedy.then([mark_as_disposable(in_file, target)]));
         }
     }
 
@@ -260,19 +259,15 @@ impl<'a> Release<'a> {
                 "{name} and {} would both write to {source}, unless you deploy with --prune",
                 old.name
             );
-            out.report(
-                subject_of(new),
-                summary,
-                quote_stack_line(self.stack, new.name.line),
-            )
-            .severity(Severity::Warning)
-            .of_object(source)
-            .remedy(remedy!(
-                "stack/prune-renamed",
-                Target::AnyManager,
-                name,
-                old = old.name
-            ));
+            self.report(new, new.name.line, summary, out)
+                .severity(Severity::Warning)
+                .of_object(source)
+                .remedy(remedy!(
+                    "stack/prune-renamed",
+                    Target::AnyManager,
+                    name,
+                    old = old.name
+                ));
         }
     }
 
@@ -329,12 +324,8 @@ impl<'a> Release<'a> {
                 mount.source
             );
             let remedy = remedy!("stack/pin-to-data", Target::AnyManager, name, holder = node);
-            out.report(
-                subject_of(new),
-                summary,
-                quote_stack_line(self.stack, new.name.line),
-            )
-            .remedy(remedy.then([mark_as_disposable(new, &mount.target)]));
+            self.report(new, new.name.line, summary, out)
+                .remedy(remedy.then([mark_as_disposable(new, &mount.target)]));
         }
     }
 }

@@ -4,8 +4,10 @@ mod portrait;
 
 use crate::judge::Diagnosis;
 use serde::Serialize;
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use swarm_facts::workload::{Part, Workload, differences, show};
 use swarm_facts::{NodeName, Timestamp};
 use swarm_model::{Severity, Subject};
 use swarm_terminal::error::ExpectedError;
@@ -202,7 +204,8 @@ fn choose_skipped_areas(
     let mut skipped: BTreeSet<Area> = before.unseen.keys().copied().collect();
     skipped.extend(after.unseen.keys());
 
-    let areas: BTreeSet<Area> = after.facts.keys().map(|(area, _)| *area).collect();
+    let mut areas: BTreeSet<Area> = after.facts.keys().map(|(area, _)| *area).collect();
+    areas.insert(Area::Services);
     for area in areas.into_iter().filter(|area| area.is_cluster_wide()) {
         if compared_swarm_areas.contains(&area) {
             skipped.insert(area);
@@ -230,6 +233,30 @@ fn compare_facts(before: &Portrait, after: &Portrait, skipped: &BTreeSet<Area>) 
             };
             changes.push(change);
         }
+    }
+    if !skipped.contains(&Area::Services) {
+        changes.extend(compare_services(before, after));
+        changes.sort_by_key(|change| change.area);
+    }
+    changes
+}
+
+fn compare_services(before: &Portrait, after: &Portrait) -> Vec<Change> {
+    let absent = Workload::default();
+    let shown = |value: &Value| (!value.is_null()).then(|| show(value, " "));
+    let mut changes = Vec::new();
+    for name in BTreeSet::from_iter(before.services.keys().chain(after.services.keys())) {
+        let [old, new] = [before, after].map(|side| side.services.get(name).unwrap_or(&absent));
+        let settings = differences(old, new)
+            .into_iter()
+            .filter(|it| it.part != Part::Layout);
+        changes.extend(settings.map(|it| Change {
+            node: after.host.clone(),
+            area: Area::Services,
+            key: format!("{name}.{}", it.key.join(".")),
+            before: shown(&it.old),
+            after: shown(&it.new),
+        }));
     }
     changes
 }

@@ -9,7 +9,7 @@ use swarm_facts::artifact::{self, Artifact as _};
 use swarm_facts::bundle::Bundle;
 use swarm_facts::firewall::Chain;
 use swarm_facts::host::{Interface, Owner};
-use swarm_facts::workload::{Workload, show};
+use swarm_facts::workload::Workload;
 use swarm_facts::{Fact, FactGroup, Host, NodeName, Snapshot, Timestamp};
 
 /// What a fact is about.
@@ -74,6 +74,7 @@ pub struct Portrait {
     pub host: NodeName,
     pub taken: Timestamp,
     pub(super) facts: BTreeMap<(Area, String), String>,
+    pub(super) services: BTreeMap<String, Workload>,
     /// Areas without facts, and why.
     pub(super) unseen: BTreeMap<Area, String>,
 }
@@ -85,6 +86,7 @@ impl Portrait {
             host: bundle.manifest.host.clone(),
             taken: bundle.manifest.taken,
             facts: BTreeMap::new(),
+            services: BTreeMap::new(),
             unseen: BTreeMap::new(),
         };
         portrait.add_nodes(snapshot);
@@ -433,13 +435,7 @@ impl Portrait {
                     .unwrap_or_default()
                     .to_owned();
                 let workload = Workload::of_service(service["Spec"].clone(), &networks);
-                for (key, _, value) in workload.settings() {
-                    self.put(
-                        Area::Services,
-                        format!("{name}.{}", key.join(".")),
-                        show(value, " "),
-                    );
-                }
+                self.services.insert(name, workload);
             }
         }
     }

@@ -8,3 +8,4 @@ pub mod raft_frame;
 pub mod service;
 pub(crate) mod states;
 pub mod swarm;
+pub mod versions;

@@ -2,6 +2,7 @@
 
 use crate::cluster::hidden::Hidden;
 use crate::system::host::Protocol;
+use crate::workload::{Difference, Part};
 use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, UpdateState, only};
 use jiff::Timestamp;
 use schemars::JsonSchema;
@@ -104,12 +105,12 @@ pub struct Service {
     /// The hostname before the last update.
     #[serde(skip)]
     pub previous_hostname: Option<String>,
-    /// The mounts before the last update, if that changed one.
+    /// The mounts that the last update has removed, or has given another source.
     #[serde(skip)]
-    pub previous_mounts: Vec<Mount>,
+    pub replaced_mounts: Vec<Mount>,
     /// How it differs from its previous specification. Two redacted values count as equal.
     #[serde(skip)]
-    pub last_update: Vec<crate::workload::Difference>,
+    pub last_update: Vec<Difference>,
     /// Each update of a job begins a new iteration, and only the tasks of that one count.
     #[serde(skip)]
     pub job_iteration: u64,
@@ -120,9 +121,6 @@ pub struct Service {
     /// The values of variables, labels, overrides and the image before and after that update.
     #[serde(skip)]
     pub edits: Vec<Edit>,
-    /// The entry point and the arguments before that update.
-    #[serde(skip)]
-    pub previous_command: Vec<String>,
     /// Its user, its limits and what else replaces a default of the image or the engine, by the keys of a stack file.
     #[serde(skip)]
     pub overrides: BTreeMap<String, String>,
@@ -181,6 +179,16 @@ impl Service {
             .as_ref()
             .map(|update| update.state.clone().into())
             .unwrap_or_default()
+    }
+
+    /// What the last update has changed in one part of the specification.
+    pub fn updated_in(&self, part: Part) -> impl Iterator<Item = &Difference> {
+        self.last_update.iter().filter(move |it| it.part == part)
+    }
+
+    /// The image that the last update has replaced by another.
+    pub fn replaced_image(&self) -> Option<&str> {
+        self.updated_in(Part::Image).next()?.old.as_str()
     }
 
     /// Whether it was changed within the last hour, other than by a rollback.

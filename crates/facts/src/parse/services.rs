@@ -49,7 +49,11 @@ fn convert_service(answer: ServiceAnswer) -> Service {
     if was_updated {
         last_update = differences(&read_workload(answer.previous_spec), &workload);
     }
-    let has_other_mounts = last_update.iter().any(|it| it.part == Part::Mount);
+    let is_changed = |part, key: &[&str]| {
+        last_update
+            .iter()
+            .any(|it| it.part == part && it.key == key)
+    };
     let is_replaced = |old: &&Reference| container.configs.iter().all(|it| it.name != old.name);
 
     let mut networks = Vec::new();
@@ -75,7 +79,6 @@ fn convert_service(answer: ServiceAnswer) -> Service {
         },
         id: answer.id,
         overrides: changes::overrides(&workload),
-        previous_command: [old.command, old.args].concat(),
         edits: changes::edits(&last_update),
         replaced_configs: old
             .configs
@@ -129,11 +132,11 @@ fn convert_service(answer: ServiceAnswer) -> Service {
         hosts: container.hosts,
         previous_hostname: old.hostname,
         previous_image: was_updated.then_some(old.image),
-        previous_mounts: old
+        replaced_mounts: old
             .mounts
             .into_iter()
-            .filter(|_| has_other_mounts)
             .map(convert_mount)
+            .filter(|mount| is_changed(Part::Mount, &["volumes", &mount.target]))
             .collect(),
         changed: changes::changed_settings(&last_update),
         changed_parts: changes::changed_parts(&last_update),

@@ -128,6 +128,11 @@ impl Difference {
     pub fn name(&self) -> &str {
         self.key.last().map_or("", String::as_str)
     }
+
+    /// The old value of a list of words, such as a command.
+    pub fn old_words(&self) -> Vec<String> {
+        Vec::deserialize(&self.old).unwrap_or_default()
+    }
 }
 
 /// The settings that differ, in the order of their keys.

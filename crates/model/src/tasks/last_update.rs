@@ -7,7 +7,7 @@ use swarm_facts::detail::File;
 use swarm_facts::hidden::harmless_command;
 use swarm_facts::log::Log;
 use swarm_facts::service::{Changed, Edit, Service, SpecPart, Task};
-use swarm_facts::workload::stack_key;
+use swarm_facts::workload::{Difference, Part, stack_key};
 use swarm_facts::{SignedDuration, TaskState, Timestamp};
 
 /// The longest part of a command that is quoted, in bytes.
@@ -157,7 +157,20 @@ fn quote_difference(words: &[String], without: &[String]) -> Option<String> {
 
 /// Quotes the words that differ, unless they are a whole script.
 fn describe_command_change(service: &Service) -> String {
-    let before = harmless_command(&service.previous_command);
+    // A secret is recognised by the word before it, which may be in the part that has not changed.
+    let earlier = |key: &str, present: &[String]| {
+        let changed = service
+            .updated_in(Part::Command)
+            .find(|it| it.name() == key);
+        changed.map_or_else(|| present.to_vec(), Difference::old_words)
+    };
+    let before = harmless_command(
+        &[
+            earlier("entrypoint", &service.command),
+            earlier("command", &service.args),
+        ]
+        .concat(),
+    );
     let now = harmless_command(&[&service.command[..], &service.args].concat());
     let old = quote_difference(&before, &now);
     let new = quote_difference(&now, &before);

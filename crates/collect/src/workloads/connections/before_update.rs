@@ -3,18 +3,17 @@
 use super::directory::Directory;
 use crate::{Session, join_all};
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 use swarm_facts::connection::{Client, Line, NewFailure};
 use swarm_facts::service::{Service, Task};
+use swarm_facts::versions::{is_retry, start_of_version};
 use swarm_facts::{SignedDuration, TaskState, Timestamp, artifact};
 
 const MAX_UPDATE_AGE: SignedDuration = SignedDuration::from_mins(15);
 /// How long clients may go on failing after a broken version has ended.
 const RECOVERY_TIME: SignedDuration = SignedDuration::from_secs(20);
-/// A version that has run for longer was accepted, with its errors.
-const MAX_TRY_TIME: SignedDuration = SignedDuration::from_hours(1);
 /// More of the old output is read than of the new, so that a rare error does not look new.
 const OLD_LINES: u32 = 2000;
 const MAX_VERSIONS: usize = 3;
@@ -37,8 +36,11 @@ pub(super) async fn find_new_failure(
     let service = directory.service(&client.service).filter(|_| has_failure)?;
     let tasks = session.fact::<artifact::Tasks>().await.items().iter();
     let tasks = tasks.filter(|task| task.container.is_some() && task.state != TaskState::Rejected);
-    let tasks_of =
-        |service: &Service| Vec::from_iter(tasks.clone().filter(|task| task.service == service.id));
+    let mut by_service: BTreeMap<_, Vec<&Task>> = BTreeMap::new();
+    for task in tasks.clone() {
+        by_service.entry(&task.service).or_default().push(task);
+    }
+    let tasks_of = |service: &Service| by_service.get(&service.id).cloned().unwrap_or_default();
     let update_of = |service: &Service| {
         let began = match &service.update {
             Some(update) => update.started?,
@@ -96,14 +98,6 @@ pub(super) async fn find_new_failure(
     NewFailure::find(old.as_deref(), &new?)
 }
 
-/// When this version replaced another. A second deploy of the same file erases the engine's own record of that.
-fn start_of_version(version: Option<u64>, tasks: &[&Task]) -> Option<Timestamp> {
-    let others = tasks.iter().filter(|task| task.template != version);
-    let replaced = others.filter_map(|task| task.created).max()?;
-    let times = tasks.iter().filter_map(|task| task.created);
-    times.filter(|created| *created > replaced).min()
-}
-
 /// One task of each of the last versions. A version that kept crashing never got as far as the usual errors.
 fn tasks_to_compare<'a>(present: &Task, earlier: &[&'a Task]) -> Vec<&'a Task> {
     let has_crashed = |version| {
@@ -117,25 +111,6 @@ fn tasks_to_compare<'a>(present: &Task, earlier: &[&'a Task]) -> Vec<&'a Task> {
     tasks.retain(|task| seen.insert(task.template) && !has_crashed(task.template));
     tasks.truncate(MAX_VERSIONS);
     tasks
-}
-
-/// Whether this version was tried and taken back: the one before it has come back, or a later one has soon replaced it.
-fn is_retry(version: Option<u64>, earlier: &[&Task]) -> bool {
-    let own = earlier.iter().filter(|task| task.template == version);
-    let Some(tried) = own.filter_map(|task| task.created).min() else {
-        return false;
-    };
-    let others = earlier.iter().filter(|task| task.template != version);
-    let (before, after): (Vec<&Task>, Vec<&Task>) =
-        others.partition(|task| task.created < Some(tried));
-    after.iter().any(|later| {
-        let is_soon = later
-            .created
-            .is_some_and(|at| at.duration_since(tried) < MAX_TRY_TIME);
-        before
-            .iter()
-            .any(|task| is_soon || task.template == later.template)
-    })
 }
 
 /// When this version was tried. What its clients logged then is no excuse now.

@@ -6,6 +6,7 @@ use swarm_facts::connection::NewFailure;
 use swarm_facts::connection::request::Url;
 use swarm_facts::connection::routes::{Route, declared_sites, is_proxy_label};
 use swarm_facts::service::Service;
+use swarm_facts::versions::was_taken_back;
 use swarm_facts::workload::Part;
 use swarm_facts::{SignedDuration, TaskState, Timestamp};
 use swarm_model::apps::workload::is_stateful;
@@ -25,13 +26,10 @@ const UNPROVEN_IMAGE_TIME: SignedDuration = SignedDuration::from_secs(45);
 /// The volume that the last update has taken from the service, as a clause.
 pub(super) fn lost_volume(service: &Service, ctx: &CheckContext<'_>) -> Option<String> {
     let label = service.labels.get(DISPOSABLE_LABEL).map(String::as_str);
-    let mut mounts = service.previous_mounts.iter();
+    let mut mounts = service.replaced_mounts.iter();
     let old = mounts.find(|old| {
         let mut others = ctx.known_services().iter().flat_map(|other| &other.mounts);
-        let is_replaced = service
-            .mounts
-            .iter()
-            .any(|new| new.target == old.target && new.source != old.source);
+        let is_replaced = service.mounts.iter().any(|new| new.target == old.target);
         holds_data(old, label) && (is_replaced || !others.any(|mount| mount.source == old.source))
     })?;
 
@@ -83,12 +81,15 @@ pub(super) fn has_moved_task(service: &Service, ctx: &CheckContext<'_>) -> bool 
 }
 
 /// Whether the last update has returned to a version that ran before. That is how a lost volume is brought back.
+/// A second try of a version that was taken back is no return.
 pub(super) fn is_return(service: &Service, ctx: &CheckContext<'_>) -> bool {
     let began = changed_at(service);
-    let mut earlier = ctx
+    let earlier = ctx
         .tasks_of(service)
         .filter(|task| task.container.is_some() && task.created < began);
-    earlier.any(|task| task.template == service.template)
+    let earlier = Vec::from_iter(earlier);
+    earlier.iter().any(|task| task.template == service.template)
+        && !was_taken_back(service.template, &earlier)
 }
 
 pub(super) enum NewError<'a> {
@@ -152,9 +153,8 @@ pub(super) fn new_error<'a>(
 /// Whether a proxy may still have the route from before the last update, so that its answer says nothing about the release.
 pub(super) fn awaits_proxy(service: &Service, ctx: &CheckContext<'_>) -> bool {
     let is_new = service.previous_image.is_none() && !sites_of(service).is_empty();
-    let mut changes = service.last_update.iter();
-    let has_other_route =
-        is_new || changes.any(|it| it.part == Part::Label && is_proxy_label(it.name()));
+    let mut labels = service.updated_in(Part::Label);
+    let has_other_route = is_new || labels.any(|it| is_proxy_label(it.name()));
     has_other_route && ctx.age_of(changed_at(service)).abs() < poll_interval(ctx) + LOAD_TIME
 }
 
@@ -177,7 +177,7 @@ fn poll_interval(ctx: &CheckContext<'_>) -> SignedDuration {
 
 /// How long its new tasks have to run, beyond the time that `run` asks for.
 pub(super) fn watch_time(service: &Service, ctx: &CheckContext<'_>) -> SignedDuration {
-    let has_new_image = service.last_update.iter().any(|it| it.part == Part::Image);
+    let has_new_image = service.replaced_image().is_some();
     let is_called =
         || !service.ports.is_empty() || !sites_of(service).is_empty() || has_clients(service, ctx);
     if has_new_image && !is_called() {
@@ -193,10 +193,7 @@ fn sites_of(service: &Service) -> BTreeSet<&str> {
 }
 
 fn earlier_sites_of(service: &Service) -> BTreeSet<&str> {
-    let labels = service
-        .last_update
-        .iter()
-        .filter(|it| it.part == Part::Label);
+    let labels = service.updated_in(Part::Label);
     declared_sites(labels.filter_map(|it| Some((it.name(), it.old.as_str()?))))
 }
 

@@ -173,11 +173,7 @@ impl Explained<'_> {
     fn return_to_earlier_image(&self, service: &Service) -> Option<Step> {
         let with_image =
             |image: &str| self.update_step(service, [ServiceChange::Image(image.to_owned())]);
-        if let Some(previous) = service
-            .previous_image
-            .as_ref()
-            .filter(|image| **image != service.image)
-        {
+        if let Some(previous) = service.replaced_image() {
             return Some(with_image(previous));
         }
 
