@@ -9,6 +9,7 @@ use swarm_diagnosis::judge::{Diagnosis, Extent, Verdict};
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::{ExtraFacts, Inquiry};
 use swarm_facts::{FactGroup, GapReason, Snapshot, Vantage};
+use swarm_model::Twin;
 use swarm_terminal::error::ExpectedError;
 
 /// Runs only the checks of stack files. `selected_by` tells the reader of the report why the others are skipped.
@@ -83,4 +84,24 @@ pub(crate) fn notes_on_unread(verdicts: &[Verdict]) -> BTreeSet<String> {
         }
     }
     unread
+}
+
+/// The failures on this node's swarm that come from a key which the deploy of this file has dropped. `None` if there is none,
+/// or if no engine runs here.
+pub(crate) async fn failures_from_dropped_keys(
+    inquiry: &Inquiry<'_>,
+    path: &Path,
+    policy: &Policy,
+) -> Option<Diagnosis> {
+    let engine = swarm_examine::request::endpoint(&inquiry.scope.source).ok()?;
+    if !engine.is_default_socket() || !engine.local_socket()?.exists() {
+        return None;
+    }
+    let policy = Policy {
+        stack_places: vec![path.to_owned()],
+        allows_ssh: Some(false),
+        ..inquiry.within_rights(policy.clone()).await
+    };
+    let whole = inquiry.examine(&policy).await.ok()?.examination.diagnosis;
+    whole.only_causes(|cause| cause.finding.twin == Some(Twin::StackFile))
 }

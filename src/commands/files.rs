@@ -5,11 +5,14 @@ use crate::error::{ExpectedError, notice};
 use crate::exit::ExitCode;
 use crate::policy::{Policy, Selection};
 use crate::rules::{Catalogue, check_id};
+use crate::stack::failures_from_dropped_keys;
 use crate::user_file;
 use std::path::Path;
 use std::time::Instant;
+use swarm_checks::stack::OPTION_IGNORED;
 use swarm_diagnosis::explain::judge_text;
 use swarm_diagnosis::files;
+use swarm_examine::Inquiry;
 
 /// The files among the arguments of `run`.
 pub(super) struct NamedFiles {
@@ -64,7 +67,16 @@ impl NamedFiles {
             let mut diagnoses = Vec::new();
             for path in self.paths.iter().map(Path::new) {
                 let file = user_file::read(path)?;
-                diagnoses.push(user_file::diagnose(path, &file, &policy).await?);
+                let diagnosis = user_file::diagnose(path, &file, &policy).await?;
+                // Without a dropped key, the swarm has nothing to add.
+                let drops_keys = diagnosis
+                    .all_findings()
+                    .any(|it| it.check == OPTION_IGNORED.id);
+                diagnoses.push(diagnosis);
+                if drops_keys {
+                    let inquiry = Inquiry::of_run(&command.run);
+                    diagnoses.extend(failures_from_dropped_keys(&inquiry, path, &policy).await);
+                }
             }
 
             let combined = diagnoses

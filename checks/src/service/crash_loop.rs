@@ -9,7 +9,7 @@ use swarm_model::remedies::restart_policy::without_limit;
 use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::ending::{EndedBy, ended_by};
 use swarm_model::tasks::exit_output::{failed_health_check, is_killed};
-use swarm_model::tasks::last_update::SuspectUpdate;
+use swarm_model::tasks::last_update::Predecessor;
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, wanted_slots};
 use swarm_model::tasks::{Purpose, exit_output, purpose};
@@ -158,7 +158,7 @@ impl<'a> CrashLoop<'a> {
 
         // The program worked until its health check was changed, so its dependencies are not to blame.
         let began_with_update =
-            SuspectUpdate::of(self.service, ctx).is_some_and(|update| update.is_cause);
+            Predecessor::of(self.service, ctx).is_some_and(|update| update.has_worked);
         if failed_health_check(self.last)
             && began_with_update
             && self.service.changed == [Changed::HealthCheck]

@@ -1,7 +1,9 @@
+mod unreached;
+
 use super::cause::{self, Relayed, known_cause, remedy_for, without_time};
 use swarm_catalogue::ErrorClass;
 use swarm_facts::SignedDuration;
-use swarm_facts::connection::{Client, Failure};
+use swarm_facts::connection::{Client, Failure, is_sure_error};
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::paths::listening::sockets;
 use swarm_model::paths::{RunningWorkload, Trace, running_workloads};
@@ -11,15 +13,18 @@ use swarm_model::{
 };
 
 check! {
-    /// A task, or a plain container that serves the swarm, writes the same known error again and again.
+    /// A task, or a plain container that serves the swarm, writes the same error again and again.
     ///
     /// ## Why it matters
     /// A program that retries instead of exiting stays at 1/1 but does no work. For example, its password is refused, or it
     /// is not allowed to use the engine's socket. The check knows the same errors as `service/crash-loop` and `explain`,
     /// and needs three in five minutes. The finding is an error if the program cannot reach what it needs, or if its
-    /// clients keep failing too; then one line is enough. An unknown error is an info, unless the task could not reach its
-    /// database at startup. If the error comes from a database, the check also looks at that database, its last update and
-    /// its volume.
+    /// clients keep failing too; then one line is enough. If the error comes from a database, the check also looks at that
+    /// database, its last update and its volume.
+    ///
+    /// An unknown error is a warning if another replica or the version before does not log it, and an error if the task could
+    /// not reach its database at startup. If the program has logged it from its start, it is no finding; otherwise it is an info.
+    /// A program that keeps failing to reach a configured server is reported too. If a probe connects, the fault is in the task.
     ///
     /// ## How to fix it
     /// Fix the error shown in the log line.
@@ -77,6 +82,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             report_unknown_error(workload, client, ctx, out);
         }
     }
+    unreached::report(&workloads, ctx, out);
     Ok(())
 }
 
@@ -285,7 +291,8 @@ fn is_about_own_resources(cause: &Explained<'_>) -> bool {
     )
 }
 
-/// An error that is not known is an info, unless the task began with a failed connection to a server that answers now.
+/// An error that is not known is a warning if a twin lacks it, and nothing if the program has always logged it. It is an error if
+/// the task began with a failed connection to a server that answers now.
 fn report_unknown_error<'a>(
     workload: &RunningWorkload<'a>,
     client: &'a Client,
@@ -309,6 +316,15 @@ fn report_unknown_error<'a>(
         return;
     }
 
+    let stands_out = is_sure_error(line) && (failure.is_new() || failure.has_working_replica(ctx));
+    let is_changed = workload
+        .service
+        .is_some_and(|it| it.was_just_updated(ctx.snapshot.taken));
+    let is_usual = client.fails_since_start && !is_changed && relayed.is_none();
+    if is_usual && !stands_out && !failure.find_cause(ctx).is_reason {
+        return;
+    }
+
     let summary = format!(
         "{name} keeps writing an error: {}",
         without_time(&client.whole_message(line))
@@ -319,6 +335,11 @@ fn report_unknown_error<'a>(
         workload.evidence(quote_repeated_lines(client)),
     );
     failure.explain(finding.severity(Severity::Info), ctx);
+    if stands_out {
+        finding
+            .severity(Severity::Warning)
+            .confidence(Confidence::Medium);
+    }
 
     if let Some(relayed) = relayed {
         link_to_server(finding, &relayed, workload);

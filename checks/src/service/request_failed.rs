@@ -195,6 +195,7 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
                 host = visit.host()
             ),
             is_reason: true,
+            twin: None,
         };
         let lead = lead.mentioning_update(last_updated, self.ctx);
 

@@ -1,6 +1,6 @@
 use super::cause::Failure;
 use super::tasks::start_error::start_step;
-use swarm_catalogue::{ErrorClass, ErrorSource, has_error};
+use swarm_catalogue::ErrorSource;
 use swarm_facts::UpdateState;
 use swarm_facts::service::{Changed, Service, Task};
 use swarm_facts::{TaskState, Timestamp};
@@ -10,8 +10,7 @@ use swarm_model::tasks::exit_output::Explained;
 use swarm_model::tasks::state::Version;
 use swarm_model::tasks::task_slots::{lacks_image, never_started, nodes_of};
 use swarm_model::{
-    CheckContext, CheckResult, Clause, Evidence, Findings, ServiceChange, Severity, Step, Subject,
-    Target,
+    CheckContext, CheckResult, Clause, Evidence, Findings, Severity, Step, Subject, Target,
 };
 
 check! {
@@ -131,8 +130,18 @@ impl<'a> FailedUpdate<'a> {
             }
             failure.explain(finding, ctx);
         }
-        let known = failure.as_ref().and_then(|failure| failure.known.as_ref());
-        finding.remedy(title.then(self.steps(known, tasks, ctx)));
+        if finding.twin.is_none() {
+            let known = failure.as_ref().and_then(|failure| failure.known.as_ref());
+            // A volume that the old task holds is worth a try if the cause is unknown.
+            let sharing = failure
+                .as_ref()
+                .and_then(|failure| failure.remedy_for_sharing(ctx));
+            let alternatives = sharing
+                .into_iter()
+                .flat_map(|remedy| remedy.steps)
+                .map(Step::instead);
+            finding.remedy(title.then(self.steps(known, ctx)).then(alternatives));
+        }
         Ok(())
     }
 
@@ -160,12 +169,7 @@ impl<'a> FailedUpdate<'a> {
         format!("the update of {} {outcome}", service.name)
     }
 
-    fn steps(
-        &self,
-        cause: Option<&Explained<'_>>,
-        tasks: &[Task],
-        ctx: &CheckContext<'_>,
-    ) -> Vec<Step> {
+    fn steps(&self, cause: Option<&Explained<'_>>, ctx: &CheckContext<'_>) -> Vec<Step> {
         let finish = self.step_to_finish(cause, ctx);
         // After a rollback, no other check reports why the new task did not start.
         if !self.is_paused
@@ -174,15 +178,7 @@ impl<'a> FailedUpdate<'a> {
             return vec![start_repair, finish];
         }
 
-        let change_order = self
-            .failed_task
-            .and_then(|task| step_to_stop_first(self.service, task, tasks));
-        // The update order is to blame if the data was locked, and worth a try if the cause is unknown.
-        match (cause, change_order) {
-            (Some(cause), Some(order)) if cause.error.is(ErrorClass::DataInUse) => vec![order],
-            (None, Some(order)) => vec![finish, order],
-            _ => vec![finish],
-        }
+        vec![finish]
     }
 
     fn step_to_finish(&self, cause: Option<&Explained<'_>>, ctx: &CheckContext<'_>) -> Step {
@@ -236,30 +232,6 @@ fn is_stopped_by_new_health_check(service: &Service, ctx: &CheckContext<'_>) -> 
         && ctx.tasks_of(service).any(is_stopped)
 }
 
-/// Changes the update order, if the new task exited beside an old one with the same volume.
-fn step_to_stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Option<Step> {
-    // Anonymous volumes and those with a template in their name may differ between tasks.
-    let volume = service.mounts.iter().find(|mount| {
-        mount.kind == "volume" && !mount.source.is_empty() && !mount.source.contains("{{")
-    })?;
-    let is_old_task_on_same_node = |task: &Task| {
-        task.service == service.id
-            && task.node == failed.node
-            && task.state == TaskState::Running
-            && task.created < failed.created
-    };
-    let overlaps = service.update_config.start_first
-        && has_error(ErrorClass::ProgramEnded, &failed.error)
-        && tasks.iter().any(is_old_task_on_same_node);
-
-    let text = format!(
-        "with the order start-first, the old and the new task both use the volume {}. \
-         If the program locks its data, stop the old task first, and repeat the update",
-        volume.source
-    );
-    overlaps.then(|| Step::update(&service.name, text, [ServiceChange::StopFirst]))
-}
-
 /// The newest task of the service that failed after the update began. Prefers the tasks that the update created.
 fn find_task_failed_since<'a>(
     service: &Service,
@@ -289,42 +261,4 @@ fn find_withdrawn_exit<'a>(
     exits
         .max_by_key(|task| task.since)
         .filter(|_| is_rolled_back)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use swarm_facts::service::Mount;
-
-    #[test]
-    fn the_order_matters_only_where_two_tasks_share_a_volume() {
-        let task = |state: &str, error: &str, second: i64| Task {
-            state: state.to_owned().into(),
-            error: error.into(),
-            created: swarm_facts::Timestamp::from_second(second).ok(),
-            ..Task::default()
-        };
-        let failed = task("failed", "task: non-zero exit (1)", 2);
-        for (start_first, volume_name, old_task_state, changes_order) in [
-            (true, "data", "running", true),
-            (false, "data", "running", false),
-            (true, "", "running", false),
-            (true, "data", "shutdown", false),
-        ] {
-            let mount = Mount {
-                kind: "volume".into(),
-                source: volume_name.into(),
-                ..Mount::default()
-            };
-            let mut service = Service {
-                mounts: vec![mount],
-                ..Service::default()
-            };
-            service.update_config.start_first = start_first;
-            assert_eq!(
-                step_to_stop_first(&service, &failed, &[task(old_task_state, "", 1)]).is_some(),
-                changes_order
-            );
-        }
-    }
 }

@@ -56,6 +56,9 @@ use swarm_model::apps::stack_app::{self, Member, quote_stack_line, stack_file_na
 use swarm_model::workloads::{Rule, Workload};
 use swarm_model::{BuiltIn, CheckContext, CheckResult, Findings, Severity, Subject};
 
+/// The check of the keys that a deploy drops.
+pub static OPTION_IGNORED: &swarm_model::Meta = &option_ignored::CHECK.meta;
+
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[
     &malformed::CHECK,

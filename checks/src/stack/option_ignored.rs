@@ -35,7 +35,8 @@ fn replacement_for(option: &Ignored) -> Option<&'static str> {
     Some(match option {
         Ignored::Key(key) => PROGRAMS.instead_of_ignored.get(key)?,
         Ignored::SharedNetworkMode => {
-            "run both programs on one node with docker compose: no service of a swarm shares the interfaces of another"
+            "let each program connect to the name of the other service in place of 127.0.0.1, or run both with docker compose: no \
+             service of a swarm shares the interfaces of another"
         }
         Ignored::HostAddress { .. } => {
             "publish only what may be reached from outside, because the port is open at each address of each node; other \

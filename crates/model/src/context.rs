@@ -3,6 +3,7 @@
 use crate::Thresholds;
 use crate::index::Index;
 use crate::members::identity::Roster;
+use crate::stack_files::StackFiles;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -42,6 +43,8 @@ pub struct CheckContext<'a> {
     #[doc(hidden)]
     pub working_manager: Option<&'a NodeName>,
     pub interest: Interest,
+    #[doc(hidden)]
+    pub stack_files: StackFiles,
     /// Look-ups in the lists of the snapshot.
     pub index: Index,
 }
@@ -58,6 +61,7 @@ impl<'a> CheckContext<'a> {
             with_firewall: &[],
             working_manager: None,
             interest: Interest::default(),
+            stack_files: StackFiles::default(),
             index: Index::default(),
         }
     }

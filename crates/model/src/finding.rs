@@ -55,6 +55,25 @@ pub enum ExplanationDepth {
     Setting,
 }
 
+/// What a failing workload is compared with, the nearest first.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Twin {
+    /// The doctor's own probe of a server that the program fails to reach.
+    Probe,
+    /// A running task that has the same volume or port.
+    Holder,
+    Replica,
+    /// The service before its last change.
+    Predecessor,
+    /// The stack file, with a key that the deploy has dropped.
+    StackFile,
+    /// A stack file with a setting that is yet to be deployed.
+    UndeployedFile,
+    /// Another service with the same image, or with the same server.
+    Sibling,
+}
+
 /// One problem, with its evidence and its remedy.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Finding {
@@ -93,6 +112,9 @@ pub struct Finding {
     /// Whether the cause of the subject's failure was searched for.
     #[doc(hidden)]
     pub is_searched: bool,
+    /// The twin that has shown the cause. An update is in [`Self::named_update`] instead.
+    #[doc(hidden)]
+    pub twin: Option<Twin>,
 
     // What links the finding to its cause and its consequences.
     /// The conditions that the finding shows to be broken, or explains.

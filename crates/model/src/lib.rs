@@ -58,6 +58,8 @@ pub mod service_change;
 pub mod service_edit;
 pub mod service_value;
 pub mod settling;
+#[doc(hidden)]
+pub mod stack_files;
 pub mod tasks;
 pub mod vitals;
 pub mod workloads;
@@ -66,7 +68,7 @@ pub use check::{BuiltIn, Check, CheckResult, EvidenceKind, Meta, Run, Str};
 pub use conditions::{CausalLinks, Condition};
 pub use context::{CheckContext, Interest};
 pub use finding::{
-    Clause, Confidence, Evidence, ExplanationDepth, Finding, Findings, Flow, Subject,
+    Clause, Confidence, Evidence, ExplanationDepth, Finding, Findings, Flow, Subject, Twin,
 };
 pub use firewall_change::{FirewallChange, FirewallPurpose};
 pub use headline::Headline;

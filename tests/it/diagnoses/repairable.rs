@@ -8,7 +8,7 @@ use swarm_doctor::rules::Catalogue;
 use swarm_facts::host::Listener;
 use swarm_facts::{Snapshot, TaskState};
 use swarm_model::links::gossip::service_discovery::find_unheard_task;
-use swarm_model::tasks::last_update::SuspectUpdate;
+use swarm_model::tasks::last_update::Predecessor;
 use swarm_model::vitals::{Channel, Component, Health};
 use swarm_model::{Check, CheckContext, Consent, Finding, Findings, Severity};
 use swarm_support::Scenario;
@@ -212,7 +212,7 @@ fn an_old_task_that_was_stopped_early_does_not_blame_the_update() {
         old.created = old.since.map(|since| since - lifetime);
 
         let ctx = CheckContext::new(&snapshot);
-        SuspectUpdate::of(&ctx.known_services()[0], &ctx).is_some_and(|update| update.is_cause)
+        Predecessor::of(&ctx.known_services()[0], &ctx).is_some_and(|update| update.has_worked)
     };
     assert!(is_blamed(3600) && !is_blamed(3));
 }

@@ -17,10 +17,12 @@ use swarm_model::tasks::exit_output::{
     is_error, is_killed, last_error, last_lines,
 };
 use swarm_model::tasks::health_output::{self, HealthOutput, health_output};
-use swarm_model::tasks::last_update::SuspectUpdate;
+use swarm_model::tasks::last_update::Predecessor;
 use swarm_model::tasks::task_slots::{never_started, nodes_of};
 use swarm_model::vitals::Health;
-use swarm_model::{CheckContext, Clause, Effect, ExplanationDepth, Finding, Remedy, Target};
+use swarm_model::{
+    CheckContext, Clause, Condition, Effect, ExplanationDepth, Finding, Remedy, Target,
+};
 
 /// How many of the last errors count.
 const MAX_ERRORS: usize = 3;
@@ -55,6 +57,8 @@ pub(in crate::service) struct Failure<'a> {
     pub(in crate::service) advice: Remedy,
     /// Whether the advice leads to the place of the error in a file.
     pub(super) has_place: bool,
+    /// Whether a connection to it fails, or a request gets no answer.
+    pub(super) gets_no_answer: bool,
     /// How much is known without an explainer.
     pub(super) depth: ExplanationDepth,
 }
@@ -73,6 +77,7 @@ impl<'a> Failure<'a> {
             quote: None,
             advice,
             has_place: false,
+            gets_no_answer: false,
             depth: ExplanationDepth::Symptom,
         }
     }
@@ -265,6 +270,7 @@ impl<'a> Failure<'a> {
         let mut failure = Self::new(workload, Manner::Requests(symptom), advice);
 
         let Some((client, _)) = failure.workload.log_source else {
+            failure.gets_no_answer = true;
             return failure;
         };
         // For a delay, only what the program has logged during the request counts.
@@ -273,6 +279,7 @@ impl<'a> Failure<'a> {
             .chain(&client.meanwhile)
             .rfind(|line| is_error(line))
         else {
+            failure.gets_no_answer = client.requests.is_empty();
             return failure;
         };
 
@@ -319,7 +326,27 @@ impl<'a> Failure<'a> {
             }
         };
         failure.depth = finding.depth;
+        failure.gets_no_answer = finding.breaks_any(&[
+            Condition::Listening,
+            Condition::Entrance,
+            Condition::Published,
+        ]);
         Some(failure)
+    }
+
+    /// What is known of a workload that has no such finding, or that no manager has listed.
+    pub(super) fn of_workload(workload: RunningWorkload<'a>) -> Self {
+        let advice = remedy!(
+            "service/read-output",
+            Target::AnyManager,
+            name = workload.name
+        );
+        Self {
+            errors: workload
+                .log_source
+                .map_or_default(|(client, _)| errors_of_running_task(client)),
+            ..Self::new(workload, Manner::Errors, advice)
+        }
     }
 
     pub(super) fn ended(&self) -> Option<&'a Task> {
@@ -424,8 +451,8 @@ impl<'a> Failure<'a> {
                 ctx,
             )),
             None => {
-                let update = SuspectUpdate::of(service, ctx)?;
-                (!is_killed(task) && (update.is_cause || update.is_paused))
+                let update = Predecessor::of(service, ctx)?;
+                (!is_killed(task) && (update.has_worked || update.is_paused))
                     .then(|| roll_back(service))
             }
         }

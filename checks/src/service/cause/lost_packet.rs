@@ -145,6 +145,7 @@ fn find_cause_at_server(
         ))],
         remedy: remedy!("paths/ask-about-server", Target::AnyManager, server),
         is_reason: true,
+        twin: None,
     })
 }
 
@@ -217,6 +218,7 @@ pub fn explain_loss(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Cause {
             ))],
             remedy,
             is_reason: true,
+            twin: None,
         };
     }
 
@@ -229,6 +231,7 @@ pub fn explain_loss(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Cause {
             ))],
             remedy: remedy!("paths/answer-arp", Target::AnyManager, service),
             is_reason: true,
+            twin: None,
         };
     }
 
@@ -241,6 +244,7 @@ pub fn explain_loss(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Cause {
             shell_enter = nsenter_prefix
         ),
         is_reason: false,
+        twin: None,
     }
 }
 
@@ -422,5 +426,6 @@ pub fn find_diverting_rule(host: &Host, published: SocketAddr) -> Option<Cause> 
         remedy: remedy!("paths/remove-obstacle", host, place = host.name)
             .with_commands([removal_command(&first_match, rules)]),
         is_reason: true,
+        twin: None,
     })
 }

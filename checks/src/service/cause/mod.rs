@@ -4,26 +4,23 @@
 //! To teach the doctor a new kind of cause, add a function to that list.
 
 mod chain;
-mod changes;
 mod failure;
 mod flood;
-mod leads;
 mod limits;
 mod lines;
 pub mod lost_packet;
 mod overload;
 mod overrides;
-mod peers;
 mod quoted_setting;
 mod relayed;
 mod remaining;
 mod route;
 mod settings;
+mod twin;
 mod waiting;
 
 pub use chain::{follow_failure, servers_of};
 pub(super) use failure::Failure;
-pub use leads::find_leads;
 pub use limits::{blocking_limit, describe_gauge};
 pub(super) use limits::{describe_reached_limit, raise_limit};
 pub(super) use lines::{known_cause, remedy_for, without_time};
@@ -32,19 +29,22 @@ pub(super) use quoted_setting::port_setting;
 pub(super) use relayed::Relayed;
 pub use remaining::with_cause;
 pub use route::{explain_missing_route, scaled_down};
+pub use twin::find_leads;
 
 use swarm_model::paths::RunningWorkload;
-use swarm_model::{CheckContext, Clause, Confidence, Effect, ExplanationDepth, Finding, Remedy};
+use swarm_model::{
+    CheckContext, Clause, Confidence, Effect, ExplanationDepth, Finding, Remedy, Twin,
+};
 
 type Explainer = for<'a> fn(&Failure<'a>, &CheckContext<'a>) -> Option<Cause>;
 
-/// What the kernel has counted comes first, then what the specifications confirm, and last what only the program says.
+/// What the kernel has counted comes first, then what the specifications confirm or a twin shows, and last what only the program says.
 const EXPLAINERS: &[Explainer] = &[
     limits::explain,
     overload::explain,
     settings::explain,
     settings::explain_by_server,
-    changes::explain_by_single_edit,
+    twin::explain,
     overrides::explain,
     overrides::explain_by_command,
     quoted_setting::explain,
@@ -66,6 +66,8 @@ pub struct Cause {
     pub remedy: Remedy,
     /// Whether it is more than a hint.
     pub is_reason: bool,
+    /// The twin that has shown it, unless that is the predecessor.
+    pub twin: Option<Twin>,
 }
 
 impl Cause {
@@ -74,6 +76,7 @@ impl Cause {
             clauses: clauses.into_iter().collect(),
             remedy,
             is_reason: true,
+            twin: None,
         }
     }
 
@@ -102,13 +105,14 @@ impl Cause {
         } else {
             depth_of_hint
         };
+        finding.twin = self.twin;
         finding.add_clauses(self.clauses).remedy(self.remedy);
     }
 }
 
 impl<'a> Failure<'a> {
     /// Without an explainer that fits, the cause is what the error means, and the last change.
-    pub(super) fn find_cause(&self, ctx: &CheckContext<'a>) -> Cause {
+    pub(in crate::service) fn find_cause(&self, ctx: &CheckContext<'a>) -> Cause {
         let explained = EXPLAINERS.iter().find_map(|explain| explain(self, ctx));
         explained.unwrap_or_else(|| {
             self.with_last_change(Cause::hint(self.observed(), self.advice.clone()), ctx)

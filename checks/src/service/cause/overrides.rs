@@ -9,7 +9,9 @@ use swarm_facts::hidden::harmless_command;
 use swarm_facts::service::Service;
 use swarm_model::Command;
 use swarm_model::shell_quote;
-use swarm_model::{CheckContext, Clause, Effect, ExplanationDepth, Remedy, Step, Target};
+use swarm_model::{
+    CheckContext, Clause, Effect, ExplanationDepth, Remedy, Step, Target, UpdateOption,
+};
 
 /// A row of `overrides.toml`, which describes the keys.
 #[derive(Deserialize)]
@@ -21,6 +23,9 @@ struct Override {
     engine_key: Option<String>,
     /// Lowercase fragments of the errors that the setting can cause.
     errors: Vec<String>,
+    /// The keys of a stack file that would have prevented those errors, and that a deploy drops.
+    #[serde(default)]
+    dropped: Vec<String>,
     /// The arguments of `docker service update` that restore the default.
     reset: Option<String>,
     /// Whether removing the setting weakens security.
@@ -39,6 +44,9 @@ static TABLE: LazyLock<Table> = LazyLock::new(|| embedded(include_str!("override
 
 /// The longest command that is quoted, in bytes.
 const MAX_COMMAND_LENGTH: usize = 40;
+
+/// Nothing in these folders is expected to last.
+const TEMPORARY_FOLDERS: [&str; 4] = ["/tmp", "/var/tmp", "/run", "/var/run"];
 
 impl Override {
     fn can_cause(&self, error: &str) -> bool {
@@ -64,6 +72,23 @@ impl Override {
         }
         let remedy = remedy!("service/reset-override", Target::AnyManager, name, key).then([step]);
         Some((format!("{name} has {key}={value}"), remedy))
+    }
+
+    /// A program that only lacks a place for temporary files can keep its protection.
+    fn narrowed(&self, reset: Remedy, service: &Service, failure: &Failure<'_>) -> Remedy {
+        let named = TEMPORARY_FOLDERS
+            .into_iter()
+            .find(|folder| failure.names_path(folder));
+        match named.filter(|_| self.dropped.iter().any(|key| key == "tmpfs")) {
+            Some(folder) => remedy!(
+                "service/mount-tmpfs",
+                Target::AnyManager,
+                name = service.name,
+                folder
+            )
+            .then([mount_tmpfs(service, &[folder])]),
+            None => reset,
+        }
     }
 
     /// Like [`Self::find_in_service`], for an option in daemon.json.
@@ -100,8 +125,10 @@ pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Opti
         .iter()
         .filter(|row| failure.errors.iter().any(|error| row.can_cause(error)));
     let (text, reset) = rows_fitting_error.find_map(|row| {
-        row.find_in_service(service)
-            .or_else(|| row.find_in_daemon_json(host?))
+        let found = row
+            .find_in_service(service)
+            .map(|(text, reset)| (text, row.narrowed(reset, service, failure)));
+        found.or_else(|| row.find_in_daemon_json(host?))
     })?;
 
     let remedy = match failure.ended() {
@@ -175,6 +202,27 @@ pub(super) fn is_due_to_override(error: &str, service: &Service) -> bool {
             .is_some_and(|key| service.overrides.contains_key(key))
             && row.can_cause(error)
     })
+}
+
+/// Whether one of these errors is known to come if the deploy drops this key.
+pub(super) fn is_due_to_dropped(key: &str, errors: &[&str]) -> bool {
+    let mut rows = TABLE
+        .setting
+        .iter()
+        .filter(|row| row.dropped.iter().any(|it| it == key));
+    rows.any(|row| errors.iter().any(|error| row.can_cause(error)))
+}
+
+/// A comma would begin another option of the mount, so such a path gets no command.
+pub(super) fn mount_tmpfs(service: &Service, paths: &[&str]) -> Step {
+    let plain = paths
+        .iter()
+        .filter(|path| path.starts_with('/') && !path.contains([',', '"', '$']));
+    Step::update_by_hand(
+        &service.name,
+        "mount a tmpfs. A deploy drops the key tmpfs, so in the stack file write {type: tmpfs, target: PATH} under volumes",
+        plain.map(|path| UpdateOption::MountAdd.with(format!("type=tmpfs,target={path}"))),
+    )
 }
 
 /// The overrides that no other service has, as a lead.

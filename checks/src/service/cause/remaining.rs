@@ -1,6 +1,6 @@
 //! Completes the findings about services: searches for a cause that no check has searched for, and lists leads if there is none.
 
-use super::{Failure, changes, find_leads, peers};
+use super::{Failure, find_leads, twin};
 use swarm_model::vitals::{Component, Health, Vitals};
 use swarm_model::{CheckContext, Clause, ExplanationDepth, Finding, Severity, Subject};
 
@@ -16,7 +16,7 @@ pub fn with_cause(mut finding: Finding, vitals: &Vitals, ctx: &CheckContext<'_>)
         return finding;
     }
 
-    let server_update = changes::describe_server_update(&finding, vitals, ctx);
+    let server_update = twin::predecessor::describe_server_update(&finding, vitals, ctx);
     finding.add_clauses(server_update);
     if finding.depth < ExplanationDepth::Setting
         && !finding.is_searched
@@ -31,6 +31,15 @@ pub fn with_cause(mut finding: Finding, vitals: &Vitals, ctx: &CheckContext<'_>)
             cause.write(&mut finding, failure.depth);
         }
     }
+    if finding.depth == ExplanationDepth::Setting
+        && !finding.is_searched
+        && finding.twin.is_none()
+        && finding.severity == Severity::Error
+        && let Some(failure) = Failure::behind(&finding, &name, ctx)
+        && let Some(cause) = twin::explain_by_stack_file(&failure, ctx)
+    {
+        cause.write(&mut finding, failure.depth);
+    }
     finding.named_update = finding.clauses().iter().find_map(|clause| match clause {
         Clause::Change { of, .. } => Some(of.clone()),
         _ => None,
@@ -41,9 +50,7 @@ pub fn with_cause(mut finding: Finding, vitals: &Vitals, ctx: &CheckContext<'_>)
             finding.leads = find_leads(&name, Some(&finding), ctx);
             finding.working = list_working_parts(&name, vitals);
         }
-        ExplanationDepth::Meaning => {
-            finding.leads = peers::node_differences(&name, ctx).into_iter().collect()
-        }
+        ExplanationDepth::Meaning => finding.leads = find_leads(&name, Some(&finding), ctx),
         ExplanationDepth::Setting => {}
     }
     finding

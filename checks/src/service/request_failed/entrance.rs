@@ -186,6 +186,7 @@ pub(super) fn without_workload(case: &UrlCheck<'_, '_>) -> Cause {
         clauses: Vec::new(),
         remedy: remedy!("paths/examine-port", &visit.node, port),
         is_reason: false,
+        twin: None,
     }
 }
 
@@ -194,6 +195,7 @@ fn explain_unpublished_port(case: &UrlCheck<'_, '_>, port: u16) -> Cause {
         clauses: vec![Clause::Because(format!("nothing publishes port {port}"))],
         remedy: remedy!("paths/publish-port", Target::AnyManager, port),
         is_reason: true,
+        twin: None,
     };
     let Some(proxy) = find_intended_proxy(case, port) else {
         return lead;

@@ -56,6 +56,7 @@ pub fn run_checks<'a>(
         thresholds: policy.thresholds,
         errors: policy.catalogue.errors,
         interest: policy.interest.clone(),
+        stack_files: policy.stack_files(),
         ..CheckContext::new(snapshot)
     };
     let checks: Vec<&dyn Check> = checks

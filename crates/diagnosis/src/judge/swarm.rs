@@ -566,6 +566,7 @@ fn build_context<'a>(
         thresholds: policy.thresholds,
         errors: policy.catalogue.errors,
         interest: policy.interest.clone(),
+        stack_files: policy.stack_files(),
         ..CheckContext::new(snapshot)
     }
 }

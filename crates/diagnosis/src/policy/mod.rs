@@ -7,12 +7,13 @@ mod file;
 mod ignore;
 mod init;
 mod selection;
+mod stack_files;
 mod topic;
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use swarm_facts::Timestamp;
 use swarm_model::vitals::Channel;
 use swarm_model::{Finding, Interest, Severity, Thresholds};
@@ -65,6 +66,8 @@ pub struct Policy {
     pub allows_ssh: Option<bool>,
     /// Whether, beside a stack file, only those faults count that stand in the way of its release.
     pub is_for_release: bool,
+    /// The stack files to compare failing services with, or folders of such files.
+    pub stack_places: Vec<PathBuf>,
     /// What a question asks about.
     pub interest: Interest,
     /// Notices about checks that the user named by an old id.
@@ -159,6 +162,7 @@ impl Policy {
             forbids_requests: file.requests == Some(false),
             allows_ssh: file.ssh,
             is_for_release: false,
+            stack_places: vec![".".into()],
             interest: Interest::default(),
             notices,
         };

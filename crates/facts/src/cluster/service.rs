@@ -2,7 +2,7 @@
 
 use crate::cluster::hidden::Hidden;
 use crate::system::host::Protocol;
-use crate::workload::{Difference, Part};
+use crate::workload::{Difference, Part, Workload};
 use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, UpdateState, only};
 use jiff::Timestamp;
 use schemars::JsonSchema;
@@ -108,6 +108,10 @@ pub struct Service {
     /// The mounts that the last update has removed, or has given another source.
     #[serde(skip)]
     pub replaced_mounts: Vec<Mount>,
+    /// All its settings, to compare it with another service.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub workload: Workload,
     /// How it differs from its previous specification. Two redacted values count as equal.
     #[serde(skip)]
     pub last_update: Vec<Difference>,

@@ -455,6 +455,8 @@ pub struct StackService {
     pub decimal_modes: Vec<WithLine<u32>>,
     /// Options that swarm ignores.
     pub ignored: Vec<WithLine<Ignored>>,
+    /// The values of those that are whole keys.
+    pub dropped: BTreeMap<String, WithLine<Vec<String>>>,
 }
 
 impl StackResource {

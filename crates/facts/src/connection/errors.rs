@@ -86,6 +86,11 @@ pub(super) fn error_shape(text: &str) -> String {
         .collect()
 }
 
+/// Whether two lines differ only in times, counters and IDs.
+pub fn is_same_error(line: &str, other: &str) -> bool {
+    error_shape(line) == error_shape(other)
+}
+
 /// The distinct errors that were written at or after `since`.
 pub fn errors_since<'a>(lines: impl Iterator<Item = Line<'a>>, since: Timestamp) -> Vec<String> {
     // At `Timestamp::MAX` no error is recent, so all of them end up in the second list.

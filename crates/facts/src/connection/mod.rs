@@ -26,10 +26,10 @@ pub use address::typed_address;
 pub use announced::find_announced_listeners;
 pub use errors::{
     continuation_lines, errors_since, group_errors, group_errors_since, has_any_error,
-    long_messages,
+    is_same_error, long_messages,
 };
 pub use files::{FileLine, dependencies_in_files, is_settings_file, loopback_line};
-pub use new_failure::NewFailure;
+pub use new_failure::{NewFailure, is_sure_error};
 pub use nginx::nginx_route;
 pub use output::{Line, add_failures, has_failure};
 pub use port_probe::PortProbe;
@@ -92,6 +92,9 @@ pub struct Client {
     /// The image of a plain container that serves the swarm: it is on an overlay, or it is a proxy that publishes a port.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
+    /// The ID of the image that a task runs. The same tag may be another image on each node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image_id: Option<String>,
     /// The address to which the published ports of a plain container lead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outer_address: Option<IpAddr>,
@@ -296,6 +299,14 @@ impl Dependency {
         matches!(self.origin, Origin::Variable { .. }) && has_database_port && is_in_swarm
     }
 
+    /// Whether a setting of the program itself names it. The route of a proxy is no such setting.
+    pub fn is_configured(&self) -> bool {
+        matches!(
+            self.origin,
+            Origin::Variable { .. } | Origin::Argument | Origin::File { proxy: None, .. }
+        )
+    }
+
     /// Whether its host is the container itself.
     pub fn is_loopback(&self) -> bool {
         self.host.eq_ignore_ascii_case("localhost")
@@ -367,6 +378,9 @@ pub struct Failure {
     /// How many earlier lines of those that were read report a failure, too.
     #[serde(default)]
     pub earlier: u32,
+    /// When the first of those was written.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_at: Option<Timestamp>,
 }
 
 impl Failure {
@@ -377,7 +391,27 @@ impl Failure {
             line,
             at: None,
             earlier: 0,
+            first_at: None,
         }
+    }
+
+    /// Whether the program has failed again and again, and its next attempt is not overdue. Most recover without a word.
+    pub fn goes_on(&self, now: Timestamp) -> bool {
+        const MIN_EARLIER: u32 = 2;
+        /// The lines of one attempt come within this time.
+        const MIN_SPAN: SignedDuration = SignedDuration::from_secs(4);
+        const MIN_PATIENCE: SignedDuration = SignedDuration::from_secs(8);
+        const MAX_PATIENCE: SignedDuration = SignedDuration::from_secs(45);
+
+        let Some(last) = self.at.filter(|_| self.earlier >= MIN_EARLIER) else {
+            return false;
+        };
+        let span = self.first_at.map(|first| last.duration_since(first));
+        let pauses = i32::try_from(self.earlier).unwrap_or(i32::MAX);
+        let patience = span.map_or(MAX_PATIENCE, |span| {
+            (span / pauses * 2).clamp(MIN_PATIENCE, MAX_PATIENCE)
+        });
+        span.is_none_or(|span| span >= MIN_SPAN) && now.duration_since(last) <= patience
     }
 }
 

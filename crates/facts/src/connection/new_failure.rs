@@ -63,6 +63,11 @@ fn failure_shape(line: Line<'_>) -> Option<String> {
     }
 }
 
+/// Whether a line reports a failure, and does not merely have a word of one.
+pub fn is_sure_error(text: &str) -> bool {
+    is_plain_error(Line { at: None, text })
+}
+
 /// A release fails for these lines, so they are chosen more strictly than those that only help to explain a failure.
 fn is_plain_error(line: Line<'_>) -> bool {
     const LOW_LEVELS: [&str; 6] = ["trace", "debug", "info", "notice", "warn", "warning"];

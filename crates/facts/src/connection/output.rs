@@ -274,10 +274,14 @@ fn record_failure(newest: &mut Option<Failure>, failure: &Failure) {
         {
             *newest = Failure {
                 earlier: newest.earlier + 1,
+                first_at: failure.at,
                 ..failure.clone()
             };
         }
-        Some(newest) => newest.earlier += 1,
+        Some(newest) => {
+            newest.earlier += 1;
+            newest.first_at = failure.at;
+        }
         None => *newest = Some(failure.clone()),
     }
 }

@@ -141,6 +141,7 @@ fn convert_service(answer: ServiceAnswer) -> Service {
         changed: changes::changed_settings(&last_update),
         changed_parts: changes::changed_parts(&last_update),
         last_update,
+        workload,
         previous_template,
         job_iteration: answer.job_status.job_iteration.index,
         user: container.user,

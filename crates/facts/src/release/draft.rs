@@ -3,7 +3,7 @@
 use super::comparison::Comparison;
 use super::entrances::{entrances_of, removed_entrances};
 use super::spec::{IMAGE, changed_at, image_of};
-use super::stack_name::fitting_stacks;
+use super::stack_name::{DeployedService, fitting_stacks};
 use crate::compose::plan::{Action, Entrance, Plan, ServicePlan, UNNAMED};
 use crate::compose::stack::Kind;
 use crate::parse::stack::{PlannedObject, PlannedService, Shell, compose_files, specifications};
@@ -65,7 +65,11 @@ impl<'a> Draft<'a> {
         let stem = file.file_stem().unwrap_or_default().to_string_lossy();
         let mut candidates = match name {
             Some(name) => vec![name.to_owned()],
-            None => fitting_stacks(&compose, &stem, &deployed.services),
+            None => fitting_stacks(
+                &compose,
+                &stem,
+                deployed.services.iter().filter_map(DeployedService::listed),
+            ),
         };
         let stack = if candidates.len() == 1 {
             candidates.pop()

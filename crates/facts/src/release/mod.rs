@@ -10,4 +10,5 @@ mod stored;
 mod tests;
 
 pub use draft::{Deployed, Draft, Tags};
+pub use stack_name::{DeployedService, fitting_stacks};
 pub(crate) use stored::stack_with_plan;

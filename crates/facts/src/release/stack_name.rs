@@ -6,6 +6,24 @@ use crate::workload::{STACK_LABEL, text};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
+/// A service of a deployed stack.
+pub struct DeployedService<'a> {
+    pub stack: &'a str,
+    pub name: &'a str,
+    pub image: &'a str,
+}
+
+impl<'a> DeployedService<'a> {
+    pub(super) fn listed(service: &'a Value) -> Option<Self> {
+        let spec = &service["Spec"];
+        Some(Self {
+            stack: spec["Labels"][STACK_LABEL].as_str()?,
+            name: text(&spec["Name"]),
+            image: text(&spec["TaskTemplate"]["ContainerSpec"]["Image"]),
+        })
+    }
+}
+
 #[derive(Default)]
 struct Overlap {
     services: usize,
@@ -15,10 +33,10 @@ struct Overlap {
 }
 
 /// The stacks that have most services of the file. One that is called like the file, and has a service of it, stands alone.
-pub(super) fn fitting_stacks(
+pub fn fitting_stacks<'a>(
     compose: &Compose,
     file_stem: &str,
-    services: &[Value],
+    services: impl Iterator<Item = DeployedService<'a>>,
 ) -> Vec<String> {
     let images = BTreeMap::from_iter(compose.services.iter().map(|service| {
         let image = service.image.as_ref().map(|image| base_name(&image.value));
@@ -26,15 +44,12 @@ pub(super) fn fitting_stacks(
     }));
 
     let mut stacks = BTreeMap::<&str, Overlap>::new();
-    for spec in services.iter().map(|service| &service["Spec"]) {
-        let Some(stack) = spec["Labels"][STACK_LABEL].as_str() else {
-            continue;
-        };
-        let key = text(&spec["Name"])
+    for DeployedService { stack, name, image } in services {
+        let key = name
             .strip_prefix(stack)
             .and_then(|rest| rest.strip_prefix('_'));
         let planned = key.and_then(|key| images.get(key));
-        let image = base_name(text(&spec["TaskTemplate"]["ContainerSpec"]["Image"]));
+        let image = base_name(image);
 
         let overlap = stacks.entry(stack).or_default();
         overlap.services += 1;

@@ -74,6 +74,7 @@ impl<'a> Findings<'a> {
             sentence: Sentence::new(headline),
             has_long_values: false,
             is_searched: false,
+            twin: None,
             hops: Vec::new(),
         });
         &mut self.found[index]

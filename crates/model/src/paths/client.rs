@@ -220,12 +220,18 @@ impl<'a> RunningWorkload<'a> {
         Self::find(|client| client.label() == name, ctx)
     }
 
-    /// Like [`Self::called`], through a container that has logged an error about the doctor's request.
+    /// Like [`Self::called`], through a container that has logged an error about the doctor's request, or else repeats one.
     pub fn failing_replica(name: &str, ctx: &CheckContext<'a>) -> Option<Self> {
         Self::find(
             |client| client.label() == name && logged_error_during_request(client),
             ctx,
         )
+        .or_else(|| {
+            Self::find(
+                |client| client.label() == name && !client.repeated.is_empty(),
+                ctx,
+            )
+        })
     }
 
     /// The workload of the first container that fits, preferring containers that were examined from inside.
@@ -347,11 +353,20 @@ fn from_containers<'a>(
         (has_only_output, is_quiet)
     });
 
-    // Keep every container that was examined from inside. Keep one that is known only by its output if it is the workload's first.
-    let mut names = BTreeSet::new();
+    // Keep every container that was examined from inside. Keep one that is known only by its output if it is the workload's first,
+    // or the first that keeps failing.
+    let (mut names, mut failing) = (BTreeSet::new(), BTreeSet::new());
     workloads.retain(|workload| {
         let is_first = names.insert(workload.name);
-        is_first || workload.container.is_some()
+        let keeps_failing = workload.log_source.is_some_and(|(client, _)| {
+            let mut failures = client
+                .dependencies
+                .iter()
+                .filter_map(|it| it.failure.as_ref());
+            !client.repeated.is_empty() || failures.any(|it| it.goes_on(ctx.snapshot.taken))
+        });
+        let is_first_failing = keeps_failing && !workload.exits && failing.insert(workload.name);
+        is_first || is_first_failing || workload.container.is_some()
     });
     workloads
 }

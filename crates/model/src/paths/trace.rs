@@ -272,6 +272,41 @@ impl<'a, 't> Trace<'a, 't> {
                 .is_some_and(|failure| fault.fits(failure.error))
     }
 
+    /// The failure that the program keeps logging about a configured server, although no hop is seen to be broken.
+    pub fn unexplained_failure(&self, ctx: &CheckContext<'a>) -> Option<&'t Failure> {
+        /// A server that has run for less may only just have opened its port.
+        const MIN_SERVER_UPTIME: i64 = 20;
+
+        let is_running_client = !self.workload.exits
+            && self.dependency.is_configured()
+            && !self.dependency.is_loopback();
+        let failure = self.failure().filter(|it| {
+            self.fault.is_none() && is_running_client && it.goes_on(ctx.snapshot.taken)
+        })?;
+        let is_named = failure
+            .line
+            .to_ascii_lowercase()
+            .contains(&self.dependency.host.to_ascii_lowercase())
+            || failure
+                .address()
+                .is_some_and(|addr| self.resolved().is_some_and(|all| all.contains(&addr)));
+        let was_up = self
+            .server_uptime()
+            .is_none_or(|uptime| uptime - seconds_since(failure.at, ctx) >= MIN_SERVER_UPTIME);
+        (is_named && was_up).then_some(failure)
+    }
+
+    /// The age of the server's newest task, in seconds. `None` for a server outside the swarm.
+    pub fn server_uptime(&self) -> Option<i64> {
+        let ages = self
+            .server
+            .as_ref()?
+            .instances
+            .iter()
+            .map(|task| task.age.unwrap_or(0));
+        Some(ages.min().unwrap_or(0))
+    }
+
     /// The other services on the networks of the client.
     fn neighbours(&self, ctx: &CheckContext<'a>) -> impl Iterator<Item = &'a Service> + use<'a> {
         let client = self.workload.name;

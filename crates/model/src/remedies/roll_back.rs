@@ -1,7 +1,7 @@
 //! Offers `docker service rollback` for a service whose tasks fail after an update.
 
 use crate::phrase::join_names;
-use crate::tasks::last_update::{MAX_FAILURE_DELAY, SuspectUpdate};
+use crate::tasks::last_update::{MAX_FAILURE_DELAY, Predecessor};
 use crate::tasks::task_slots::seconds_since;
 use crate::{Change, CheckContext, Condition, Effect, Finding, Remedy, Step, Subject, Target};
 use swarm_facts::TaskState;
@@ -105,7 +105,7 @@ pub fn or_roll_back(mut remedy: Remedy, service: &Service, ctx: &CheckContext<'_
     let is_offered = rolls_back(&remedy, service);
     let is_paused = service.update_state() == UpdateState::Paused;
     let may_help =
-        (is_paused || SuspectUpdate::of(service, ctx).is_some()) && has_way_back(service, ctx);
+        (is_paused || Predecessor::of(service, ctx).is_some()) && has_way_back(service, ctx);
 
     if may_help && !is_offered {
         let step = step!(
@@ -130,7 +130,7 @@ pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) 
                 Condition::Healthy | Condition::Running | Condition::Listening
             )
         });
-    if !fails_itself {
+    if !fails_itself || finding.twin.is_some() {
         return;
     }
 
@@ -140,7 +140,7 @@ pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) 
     let Some(service) = ctx.service_named(name) else {
         return;
     };
-    let Some(update) = SuspectUpdate::of(service, ctx).filter(|update| update.is_cause) else {
+    let Some(update) = Predecessor::of(service, ctx).filter(|update| update.has_worked) else {
         return;
     };
 

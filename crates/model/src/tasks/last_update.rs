@@ -1,4 +1,4 @@
-//! Decides whether the last update of a service made its tasks fail, and describes what that update changed.
+//! The version of a service before its last update: whether it worked, and how the present one differs.
 
 use super::task_slots::task_lifetime;
 use crate::CheckContext;
@@ -15,18 +15,18 @@ const MAX_QUOTED: usize = 60;
 const MAX_QUOTED_LINES: usize = 2;
 /// How soon after an update a failure belongs to it.
 pub(crate) const MAX_FAILURE_DELAY: SignedDuration = SignedDuration::from_mins(10);
-/// How long an update stays a suspect if nothing is known about the time before it.
+/// How long an update stays a lead if nothing is known about the time before it.
 const MAX_UPDATE_AGE: SignedDuration = SignedDuration::from_hours(1);
 
-/// An update that changed the containers of a service. Nothing shows that the service was already failing before it.
-pub struct SuspectUpdate {
-    /// Whether the failures are seen to have begun with the update.
-    pub is_cause: bool,
+/// The version before an update that changed the containers of a service. Nothing shows that it was failing already.
+pub struct Predecessor {
+    /// Whether it was seen to work up to the update. Otherwise the update is only a lead.
+    pub has_worked: bool,
     pub is_paused: bool,
 }
 
-impl SuspectUpdate {
-    /// Returns the last update of a service whose tasks fail now, if that update may be to blame.
+impl Predecessor {
+    /// The predecessor of a version whose tasks fail now.
     pub fn of(service: &Service, ctx: &CheckContext<'_>) -> Option<Self> {
         let changes_limits = service
             .edits
@@ -48,16 +48,16 @@ impl SuspectUpdate {
 
         let began_with_update = tasks_blame_update(service, ctx)
             .or_else(|| logs_blame_update(service, update.started?, ctx));
-        // Swarm pauses an update because a new task has failed, so a paused one stays a suspect at any age.
-        let is_still_suspect = is_paused || ctx.age_of(update.started) < MAX_UPDATE_AGE;
-        let is_cause = match began_with_update {
+        // Swarm pauses an update because a new task has failed, so a paused one stays a lead at any age.
+        let is_still_a_lead = is_paused || ctx.age_of(update.started) < MAX_UPDATE_AGE;
+        let has_worked = match began_with_update {
             Some(true) => true,
-            // Nothing shows when the failures began, so a recent update is only a suspect.
-            None if is_still_suspect => false,
+            // Nothing shows when the failures began, so a recent update is only a lead.
+            None if is_still_a_lead => false,
             Some(false) | None => return None,
         };
         Some(Self {
-            is_cause,
+            has_worked,
             is_paused,
         })
     }

@@ -4,7 +4,7 @@ use super::Reason;
 use swarm_facts::service::{Changed, Service};
 use swarm_model::CheckContext;
 use swarm_model::remedies::roll_back::roll_back;
-use swarm_model::tasks::last_update::SuspectUpdate;
+use swarm_model::tasks::last_update::Predecessor;
 
 /// Blames the last update if it removed the file or variable that the program misses.
 pub(super) fn explain_removal(missing: &str, service: &Service) -> Option<Reason> {
@@ -41,7 +41,7 @@ fn is_still_provided(path: &str, service: &Service) -> bool {
 /// Blames the last update for a "permission denied" if it changed the user.
 pub(super) fn explain_changed_user(service: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
     let is_user_changed_by_suspect_update =
-        service.changed.contains(&Changed::User) && SuspectUpdate::of(service, ctx).is_some();
+        service.changed.contains(&Changed::User) && Predecessor::of(service, ctx).is_some();
     if !is_user_changed_by_suspect_update {
         return None;
     }

@@ -12,6 +12,8 @@ use swarm_facts::{ContainerId, FactGroup, GapReason, Timestamp, artifact};
 pub(super) struct Inspected {
     pub(super) args: Option<Vec<String>>,
     pub(super) state: State,
+    /// The ID of its image.
+    pub(super) image: String,
     /// How often its restart policy has started it again.
     pub(super) restart_count: u32,
     pub(super) config: Config,

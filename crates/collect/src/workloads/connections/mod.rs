@@ -49,7 +49,7 @@ use swarm_facts::{GapReason, Timestamp, artifact};
 
 /// The most containers that are examined: one for each service, and each plain one.
 const MAX_CLIENTS: usize = 64;
-/// How many local replicas are read of a proxy, or of any service after a failed request.
+/// How many local replicas of a service are read. One may fail beside the others.
 const MAX_REPLICAS: usize = 3;
 /// How many are examined at once, each on a separate thread.
 const PARALLEL: usize = 16;
@@ -101,7 +101,7 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
     } else {
         running::list_containers(session).await?
     };
-    let clients = choose_clients(session, listed, may_have_failed);
+    let clients = choose_clients(session, listed);
     let local_names: BTreeSet<String> = clients
         .iter()
         .map(|client| client.label().to_owned())
@@ -113,10 +113,8 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
         .enumerate()
         .map(|(index, client)| examine_within_limits(session, client, index, deadline, directory));
     let here = join_at_most(PARALLEL, examinations);
-    let (mut clients, mut remote_clients) = tokio::join!(
-        here,
-        remote::read_clients(session, directory, &local_names, may_have_failed)
-    );
+    let (mut clients, mut remote_clients) =
+        tokio::join!(here, remote::read_clients(session, directory, &local_names));
     remote::probe_servers(session, &mut remote_clients, &clients, directory).await;
     clients.extend(remote_clients);
 
@@ -163,11 +161,7 @@ struct Priority {
 }
 
 /// Chooses the containers to examine, most important first. Each workload's first replica comes before any second one.
-fn choose_clients(
-    session: &Session,
-    mut listed: Vec<RunningContainer>,
-    may_have_failed: bool,
-) -> Vec<Client> {
+fn choose_clients(session: &Session, mut listed: Vec<RunningContainer>) -> Vec<Client> {
     listed.sort_by(|a, b| a.name().cmp(b.name()));
 
     let mut replicas: BTreeMap<&str, usize> = BTreeMap::new();
@@ -179,8 +173,7 @@ fn choose_clients(
             .and_modify(|count| *count += 1)
             .or_default();
         let is_proxy = Proxy::in_image(&container.image).is_some();
-        let wants_more_replicas = is_proxy || may_have_failed;
-        if replica == 0 || (wants_more_replicas && replica < MAX_REPLICAS) {
+        if replica < MAX_REPLICAS {
             let priority = Priority {
                 is_asked_about: requested_dependencies(session, &client).next().is_some()
                     || session.is_in_focus(client.label()),
@@ -285,6 +278,8 @@ fn note_identity(
 ) {
     client.attachments = inspected.attachments();
     client.started = inspected.state.started_at;
+    client.image_id =
+        Some(inspected.image.clone()).filter(|id| !id.is_empty() && !client.service.is_empty());
 
     let overlays = directory.attachable_overlays();
     let is_on_overlay = client

@@ -6,7 +6,7 @@ use super::files::{self, MAX_BYTES};
 use super::inside::{connect_to, is_inner_backend};
 use super::inspected::{Mount, inspect_container};
 use super::loopback_ports;
-use super::output::{LAST_LINES, note_requests, recent_failures};
+use super::output::{LAST_LINES, is_from_startup, note_requests, recent_failures};
 use super::proxy::Files;
 use super::proxy::{Configuration, note_rejections};
 use crate::engine::api::is_container_gone;
@@ -21,8 +21,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use swarm_facts::connection::{
-    self, Client, Line, Probe, Proxy, ServerSetting, add_failures, dependencies_in_files,
-    find_announced_listeners, group_errors_since, loopback_line,
+    self, Client, Dependency, Line, Probe, Proxy, ServerSetting, add_failures,
+    dependencies_in_files, find_announced_listeners, group_errors_since, loopback_line,
 };
 use swarm_facts::container::{Attachment, HostsFile};
 use swarm_facts::service::{Service, Task};
@@ -54,12 +54,11 @@ enum Relevance {
 
 /// Reads one task of each service that is not among `local_names`. A worker cannot list tasks, so it finds none.
 ///
-/// If a request may have failed, this reads further replicas too, because any of them may have received it.
+/// This reads further replicas too, because one may fail beside the others.
 pub(super) async fn read_clients(
     session: &Session,
     directory: &Directory,
     local_names: &BTreeSet<String>,
-    may_have_failed: bool,
 ) -> Vec<Client> {
     let services: HashMap<_, _> = directory
         .services()
@@ -101,13 +100,11 @@ pub(super) async fn read_clients(
             best_tasks.push(best);
             replicas = &replicas[1..];
         }
-        if may_have_failed {
-            let remote = replicas
-                .iter()
-                .copied()
-                .filter(|task| task.state == TaskState::Running && task.node.as_ref() != this_node);
-            extra_replicas.extend(remote.take(super::MAX_REPLICAS - 1));
-        }
+        let remote = replicas
+            .iter()
+            .copied()
+            .filter(|task| task.state == TaskState::Running && task.node.as_ref() != this_node);
+        extra_replicas.extend(remote.take(super::MAX_REPLICAS - 1));
     }
 
     best_tasks.sort_by_cached_key(|task| {
@@ -191,19 +188,33 @@ async fn probe_for(
         .filter(|local| local.unseen.is_none())
         .max_by_key(|local| shared_attachments(local, service).len())?;
     let attachments = shared_attachments(stand_in, service);
-    attachments.first()?;
+    // Whether a server outside the swarm is reached from here tells its outage from a fault of the client.
+    let taken = session.taken;
+    let is_failing_outside = move |server: &Dependency, directory: &Directory| {
+        !directory.knows(&server.host, &[])
+            && !server.is_loopback()
+            && server.is_configured()
+            && server.failure.as_ref().is_some_and(|it| it.goes_on(taken))
+    };
+    let mut servers = client.dependencies.iter();
+    if attachments.is_empty() && !servers.any(|server| is_failing_outside(server, directory)) {
+        return None;
+    }
     let id = stand_in.container.clone();
     let pid = inspect_container(session, &id).await.ok()?.state.pid;
 
     let mut dependencies = client.dependencies.clone();
-    let directory = Arc::clone(directory);
+    let shared_directory = Arc::clone(directory);
     let probed = spawn_detached(move || {
+        let directory = shared_directory;
         let backends = dependencies.iter_mut().filter(|backend| {
             // The stand-in can only try a backend that has tasks on the networks that it shares with the client.
             let is_used = table
                 .as_ref()
                 .is_none_or(|table| table.leading_to(backend).next().is_some());
-            is_used && !directory.tasks(&backend.host, &attachments).is_empty()
+            is_used
+                && (!directory.tasks(&backend.host, &attachments).is_empty()
+                    || is_failing_outside(backend, &directory))
         });
         connect_to(
             backends.collect(),
@@ -218,8 +229,10 @@ async fn probe_for(
 
     for dependency in &mut client.dependencies {
         // An open port does not prove the path of a client on another node. Its /etc/hosts may even lead elsewhere.
-        let says_nothing =
-            |probe: &Probe| !is_proxy && (!is_refused(probe) || !service.hosts.is_empty());
+        let is_compared = is_failing_outside(dependency, directory);
+        let says_nothing = |probe: &Probe| {
+            !is_proxy && (!(is_refused(probe) || is_compared) || !service.hosts.is_empty())
+        };
         dependency
             .probe
             .take_if(|probe| !reached_server(probe) || says_nothing(probe));
@@ -434,6 +447,8 @@ fn note_errors(
             .collect();
     }
 
+    let startup_lines = Line::all(output).filter(|line| is_from_startup(line, client.started));
+    client.fails_since_start = connection::has_any_error(startup_lines, &repeated);
     client.repeated = repeated;
     client.errors = logged;
     note_requests(client, output, session);

@@ -1,10 +1,11 @@
-//! Turns an answer of `why` into a diagnosis, so that every output format of `run` can show it.
+//! Narrows a diagnosis to a question, such as one of `why`, so that every output format of `run` can show its answer.
 //!
 //! An answer is a list of *hops*: steps that have to work, such as "db resolves".
 
 use crate::judge::{Cause, Diagnosis, Extent, Status, Verdict};
 use crate::policy::Policy;
 use crate::why::{Explanation, Hop, State};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use swarm_checks::service::UNEXPLAINED_FAILURE;
 use swarm_facts::{FactGroup, Gap, GapReason, Source};
@@ -21,16 +22,7 @@ impl Explanation {
         let broken = self.hops.iter().find(|hop| hop.state == State::Broken);
         let findings = broken.map_or_default(|_| self.failing_causes());
 
-        // Of the run's checks, only those with a remaining finding keep their verdict.
-        let of_checks = diagnosis.verdicts.iter().filter_map(|verdict| {
-            let all = findings.iter().flat_map(Cause::findings);
-            let own = all.filter(|finding| finding.check == verdict.check);
-            Some(Verdict {
-                status: own.map(|finding| finding.severity).max()?.into(),
-                unknown: Vec::new(),
-                ..verdict.clone()
-            })
-        });
+        let of_checks = verdicts_of(&findings, &diagnosis.verdicts).into_iter();
         let other_hops = self.hops.iter().filter(|hop| hop.state != State::Broken);
         let of_hops = other_hops.map(|hop| self.verdict_for(hop, &source));
         let narrowed = Diagnosis {
@@ -95,4 +87,38 @@ impl Explanation {
             took: Duration::ZERO,
         }
     }
+}
+
+impl Diagnosis {
+    /// What is left of it if only these causes count. `None` if it has no such cause.
+    #[doc(hidden)]
+    pub fn only_causes(self, counts: impl Fn(&Cause) -> bool) -> Option<Self> {
+        let findings = Vec::from_iter(self.findings.into_iter().filter(counts));
+        findings.first()?;
+        Some(Self {
+            verdicts: verdicts_of(&findings, &self.verdicts),
+            notes: Vec::from_iter(
+                self.secrets
+                    .warning_for(findings.iter().flat_map(Cause::findings)),
+            ),
+            findings,
+            ignored: Vec::new(),
+            collected: BTreeMap::new(),
+            ..self
+        })
+    }
+}
+
+/// Only the checks with a remaining finding keep their verdict.
+fn verdicts_of(causes: &[Cause], verdicts: &[Verdict]) -> Vec<Verdict> {
+    let remaining = verdicts.iter().filter_map(|verdict| {
+        let all = causes.iter().flat_map(Cause::findings);
+        let own = all.filter(|finding| finding.check == verdict.check);
+        Some(Verdict {
+            status: own.map(|finding| finding.severity).max()?.into(),
+            unknown: Vec::new(),
+            ..verdict.clone()
+        })
+    });
+    remaining.collect()
 }

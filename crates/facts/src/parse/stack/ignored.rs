@@ -3,6 +3,7 @@
 use super::values::is_true;
 use super::yaml::Yaml;
 use crate::compose::stack::{Ignored, WithLine};
+use std::collections::BTreeMap;
 
 /// The keys that `docker stack deploy` ignores, with or without a warning.
 const IGNORED: [&str; 19] = [
@@ -45,6 +46,23 @@ pub(super) fn find_ignored(service: &Yaml) -> Vec<WithLine<Ignored>> {
     );
     ignored.extend(service.items_of("volumes").iter().filter_map(selinux_label));
     ignored
+}
+
+pub(super) fn dropped_values(service: &Yaml) -> BTreeMap<String, WithLine<Vec<String>>> {
+    let dropped = service
+        .entries()
+        .iter()
+        .filter(|(key, _, value)| ignored_key(key, value).is_some());
+    let with_texts = dropped.map(|(key, line, value)| {
+        let texts = std::iter::once(value)
+            .chain(value.items())
+            .filter_map(Yaml::text);
+        (
+            key.clone(),
+            WithLine::new(*line, texts.map(str::to_owned).collect()),
+        )
+    });
+    with_texts.collect()
 }
 
 fn ignored_key(key: &str, value: &Yaml) -> Option<Ignored> {

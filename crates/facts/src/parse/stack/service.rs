@@ -1,6 +1,6 @@
 //! Converts one service of a compose file.
 
-use super::ignored::{find_ignored, fixed_addresses};
+use super::ignored::{dropped_values, find_ignored, fixed_addresses};
 use super::values::{file_target, parse_duration, parse_mount, parse_ports, parse_resources};
 use super::yaml::Yaml;
 use crate::cluster::service::Resources;
@@ -82,6 +82,7 @@ pub(super) fn parse_service(name: &str, line: u32, yaml: &Yaml) -> StackService 
         open_secrets: secrets_readable_by_others(yaml),
         decimal_modes: decimal_modes(yaml),
         ignored: find_ignored(yaml),
+        dropped: dropped_values(yaml),
         mounts: yaml
             .items_of("volumes")
             .iter()

@@ -188,6 +188,15 @@ fn conclude_without_fault<'a>(
     } else if let Some(addr) = trace.find_doubtful_address(ctx) {
         let evidence = format!("it logs errors about {addr}, and the networks were not seen");
         vital.with_health(Health::NotTried, evidence)
+    } else if trace
+        .dependency
+        .failure
+        .as_ref()
+        .is_some_and(|it| it.goes_on(ctx.snapshot.taken))
+        && (trace.unexplained_failure(ctx).is_some()
+            || trace.workload.container.is_none() && !trace.is_forwarding())
+    {
+        vital.with_health(Health::NotTried, "the program keeps logging that it fails")
     } else if trace.has_connected() {
         vital.with_health(Health::Holds, "a probe connects")
     } else {

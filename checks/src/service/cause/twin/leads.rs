@@ -1,44 +1,72 @@
-//! Where to look next when no cause is known.
+//! Where to look next when no difference alone is the cause.
 
-use super::{
-    changes, describe_gauge, known_cause, overrides, peers, remedy_for, servers_of, without_time,
+use super::super::{
+    Failure, describe_gauge, known_cause, overrides, remedy_for, servers_of, without_time,
 };
+use super::{Reach, Twin, compare, predecessor, stack_file};
 use swarm_model::paths::RunningWorkload;
 use swarm_model::tasks::exit_output::is_error;
 use swarm_model::tasks::usage::usage_of;
-use swarm_model::{CheckContext, Clause, Finding};
+use swarm_model::{CheckContext, Clause, ExplanationDepth, Finding};
 
 const MAX_LEADS: usize = 3;
 
-/// Lists what is unusual about a workload and its servers, the best lead first. Leaves out what `finding` already says.
-/// Without a finding, nothing has failed.
+/// Lists the differences of a workload and of its servers, and what else is unusual about them, the best lead first. Leaves out
+/// what `finding` already says. Without a finding, nothing has failed.
 pub fn find_leads(name: &str, finding: Option<&Finding>, ctx: &CheckContext<'_>) -> Vec<String> {
     let said = finding.map_or(&[][..], Finding::clauses);
     let Some(workload) = find_workload(name, ctx) else {
         return Vec::new();
     };
-    let its_servers: Vec<_> = servers_of(&workload, ctx)
-        .into_iter()
-        .filter_map(|server| find_workload(server.name, ctx))
-        .collect();
+    let behind = finding.and_then(|finding| Failure::behind(finding, name, ctx));
+    let failure = behind.unwrap_or_else(|| Failure::of_workload(workload.clone()));
 
-    let mut leads = recent_events(&workload, said, ctx);
-    leads.extend(peers::node_differences(name, ctx));
-    for server in &its_servers {
-        leads.extend(recent_events(server, said, ctx));
+    let is_change_named = |name: &str| {
+        said.iter()
+            .any(|clause| matches!(clause, Clause::Change { of, .. } if of == name))
+    };
+    // Once the meaning of an error is known, only the near twins add to it.
+    let is_meaning_known = finding.is_some_and(|it| it.depth > ExplanationDepth::Symptom);
+    let mut differences = compare(&failure, ctx);
+    differences.retain(|it| match it.twin {
+        Twin::Predecessor => !is_meaning_known && !is_change_named(name),
+        Twin::Sibling if is_meaning_known => it.reach > Reach::Unknown,
+        // Healthy services differ too, so a difference matters only if something has failed.
+        _ => finding.is_some(),
+    });
+    let (near, far): (Vec<_>, Vec<_>) = differences
+        .into_iter()
+        .partition(|it| it.twin < Twin::Sibling || it.reach > Reach::Unknown);
+    let mut leads = Vec::from_iter(near.into_iter().map(|it| it.text));
+    if is_meaning_known {
+        leads.truncate(MAX_LEADS);
+        return leads;
     }
 
-    // Healthy services differ too, so a difference matters only if something has failed.
-    if finding.is_some() {
-        leads.extend(peers::client_differences(&workload, ctx));
-        let involved = std::iter::once(&workload).chain(&its_servers);
-        for service in involved.filter_map(|involved| involved.service) {
-            leads.extend(overrides::describe_unique_overrides(service, ctx));
+    leads.extend(recent_events(&workload, said, ctx));
+    let servers = servers_of(&workload, ctx).into_iter();
+    let servers = Vec::from_iter(servers.filter_map(|server| find_workload(server.name, ctx)));
+    for server in &servers {
+        if !is_change_named(server.name) {
+            let changes = predecessor::differences(&Failure::of_workload(server.clone()), ctx);
+            leads.extend(changes.into_iter().map(|it| it.text));
         }
-        leads.extend(changes::recent_boot(&workload, ctx));
+        leads.extend(recent_events(server, said, ctx));
+    }
+    leads.extend(far.into_iter().map(|it| it.text));
+    if finding.is_some() {
+        let services = servers.iter().filter_map(|server| server.service);
+        leads.extend(services.filter_map(|it| overrides::describe_unique_overrides(it, ctx)));
+        leads.extend(predecessor::recent_boot(&workload, ctx));
     }
 
     leads.truncate(MAX_LEADS);
+    leads.extend(
+        workload
+            .service
+            .filter(|_| finding.is_some())
+            .and_then(|it| stack_file::missing_file(it, ctx)),
+    );
     leads
 }
 
@@ -55,9 +83,6 @@ fn recent_events(
     ctx: &CheckContext<'_>,
 ) -> Vec<String> {
     let name = workload.name;
-    let is_change_named = said
-        .iter()
-        .any(|clause| matches!(clause, Clause::Change { of, .. } if of == name));
     let is_quoted = |error: &str| {
         said.iter()
             .any(|clause| matches!(clause, Clause::Quote { line, .. } if line.contains(error)))
@@ -70,15 +95,6 @@ fn recent_events(
     {
         events.push(format!("{name} has hit a limit: {}", describe_gauge(gauge)));
     }
-
-    if let Some(edits) = workload
-        .service
-        .and_then(|service| changes::recent_update(service, ctx))
-        && !is_change_named
-    {
-        events.push(format!("the last update of {name} {edits}"));
-    }
-    events.extend(changes::edited_file(workload, ctx).filter(|_| !is_change_named));
 
     let Some((container, _node)) = workload.log_source else {
         return events;

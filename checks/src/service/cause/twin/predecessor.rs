@@ -1,42 +1,61 @@
-//! Finds the last change before a failure: an update of the service, an edit of a mounted file, or a reboot of the node.
+//! The workload before its last change as the twin: before an update, an edit of a mounted file, or a reboot of its node.
 
-use super::failure::{Failure, Manner};
-use super::{Cause, quoted_setting, servers_of};
+use super::super::failure::{Failure, Manner};
+use super::super::{Cause, quoted_setting, servers_of};
+use super::{Difference, Reach, Twin};
 use swarm_facts::SignedDuration;
-use swarm_facts::connection::EditedFile;
+use swarm_facts::connection::{EditedFile, is_same_error};
 use swarm_facts::service::Service;
 use swarm_model::paths::RunningWorkload;
 use swarm_model::phrase::format_minute;
 use swarm_model::remedies::roll_back::{
     describe_rollback, has_way_back, roll_back, roll_back_or, rolls_back,
 };
-use swarm_model::tasks::last_update::{SuspectUpdate, describe_edits, main_edits};
+use swarm_model::tasks::last_update::{Predecessor, describe_edits, main_edits};
 use swarm_model::vitals::Vitals;
 use swarm_model::{CheckContext, Clause, Finding, Target};
 
 /// The age up to which a boot or an edit is worth naming.
 const MAX_AGE: SignedDuration = SignedDuration::from_hours(1);
 
-/// If the exits began with an update that made one change, that change is the cause.
-pub(super) fn explain_by_single_edit<'a>(
-    failure: &Failure<'a>,
-    ctx: &CheckContext<'a>,
-) -> Option<Cause> {
-    failure.ended()?;
-    let service = failure.workload.service?;
-    let is_cause = SuspectUpdate::of(service, ctx)?.is_cause && main_edits(service, ctx).is_some();
-    if !is_cause || service.changed.len() > 1 || edited_file(&failure.workload, ctx).is_some() {
-        return None;
-    }
-    Some(failure.with_last_change(
-        Cause::reason(failure.observed(), failure.advice.clone()),
-        ctx,
-    ))
+/// If the version before has worked and the update made one change, that change is the cause of the exits.
+pub(super) fn differences<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Vec<Difference> {
+    let workload = &failure.workload;
+    let edit = edited_file(workload, ctx);
+    let update = workload.service.and_then(|service| {
+        let has_worked = match failure.manner {
+            Manner::Exit(_) => Predecessor::of(service, ctx).is_some_and(|it| it.has_worked),
+            Manner::Errors | Manner::Requests(_) => failure.is_new(),
+        };
+        let edits = main_edits(service, ctx)
+            .filter(|_| has_worked || service.was_just_updated(ctx.snapshot.taken))?;
+        let is_only_change =
+            failure.ended().is_some() && service.changed.len() <= 1 && edit.is_none();
+        Some(Difference {
+            twin: Twin::Predecessor,
+            reach: if has_worked {
+                Reach::Possible
+            } else {
+                Reach::Unknown
+            },
+            text: format!("the last update of {} {edits}", service.name),
+            remedy: is_only_change.then(|| failure.advice.clone()),
+        })
+    });
+    let edit = edit.map(|text| Difference::lead(Twin::Predecessor, text));
+    update.into_iter().chain(edit).collect()
 }
 
 impl<'a> Failure<'a> {
     /// Names the last change before the failure, and offers to take it back.
-    pub(super) fn with_last_change(&self, cause: Cause, ctx: &CheckContext<'a>) -> Cause {
+    pub(in crate::service::cause) fn with_last_change(
+        &self,
+        cause: Cause,
+        ctx: &CheckContext<'a>,
+    ) -> Cause {
+        if self.has_working_replica(ctx) {
+            return cause;
+        }
         match (self.manner, self.errors.is_empty()) {
             (Manner::Exit(_), _) => self.with_change_before_exit(cause, ctx),
             (Manner::Requests(_), true) => {
@@ -53,10 +72,10 @@ impl<'a> Failure<'a> {
         let Some(service) = self.workload.service else {
             return cause;
         };
-        let update = SuspectUpdate::of(service, ctx).zip(main_edits(service, ctx));
+        let update = Predecessor::of(service, ctx).zip(main_edits(service, ctx));
         let text = match (edited_file(&self.workload, ctx), update) {
             (Some(edit), _) => edit,
-            (None, Some((update, edits))) if update.is_cause => {
+            (None, Some((update, edits))) if update.has_worked => {
                 // Any other update would overwrite the previous specification, so the rollback comes first.
                 if !self.is_repaired_by(&cause.remedy) && has_way_back(service, ctx) {
                     cause.remedy = roll_back_or(&cause.remedy, service);
@@ -75,7 +94,23 @@ impl<'a> Failure<'a> {
         cause
     }
 
-    /// Whether a running program has failed since it started, or its error names something that the last update changed.
+    /// Whether the log of the version before was read, and lacks this error.
+    pub(in crate::service) fn is_new(&self) -> bool {
+        let new = self
+            .workload
+            .log_source
+            .and_then(|(client, _)| client.new_failure.as_ref());
+        new.is_some_and(|new| {
+            !new.may_be_old
+                && self
+                    .errors
+                    .iter()
+                    .any(|error| is_same_error(error, &new.line))
+        })
+    }
+
+    /// Whether the error is new, or names something that the last update changed. A program that fails requests does so at once,
+    /// so then it is enough that it has logged the error since it started.
     fn began_with_update(&self, ctx: &CheckContext<'a>) -> bool {
         let workload = &self.workload;
         let names_edit = |error: &&str| {
@@ -84,10 +119,11 @@ impl<'a> Failure<'a> {
                 quoted_setting::was_edited(error, setting.as_ref(), service, ctx)
             })
         };
-        workload
-            .log_source
-            .is_some_and(|(client, _)| client.fails_since_start)
-            || self.errors.first().is_some_and(names_edit)
+        let fails_requests_since_start = matches!(self.manner, Manner::Requests(_))
+            && workload
+                .log_source
+                .is_some_and(|(client, _)| client.fails_since_start);
+        self.is_new() || fails_requests_since_start || self.errors.first().is_some_and(names_edit)
     }
 }
 
@@ -158,7 +194,7 @@ fn last_updated_service<'a>(
 }
 
 /// Describes a recent update of the server that mentions the port of the finding's failed connection.
-pub(super) fn describe_server_update(
+pub(in crate::service::cause) fn describe_server_update(
     finding: &Finding,
     vitals: &Vitals,
     ctx: &CheckContext<'_>,
@@ -187,18 +223,8 @@ fn contains_number(text: &str, number: &str) -> bool {
         .any(|digits| digits == number)
 }
 
-pub(super) fn recent_update(service: &Service, ctx: &CheckContext<'_>) -> Option<String> {
-    if !service.was_just_updated(ctx.snapshot.taken) {
-        return None;
-    }
-    main_edits(service, ctx)
-}
-
 /// Describes a recent edit of a mounted file, if it came after the last deployment.
-pub(super) fn edited_file(
-    workload: &RunningWorkload<'_>,
-    ctx: &CheckContext<'_>,
-) -> Option<String> {
+fn edited_file(workload: &RunningWorkload<'_>, ctx: &CheckContext<'_>) -> Option<String> {
     let (client, node) = workload.log_source?;
     let EditedFile { source, at } = client.edited_file.as_ref()?;
 

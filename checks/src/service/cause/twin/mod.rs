@@ -1,0 +1,155 @@
+//! Finds the nearest twin of a failing workload that works, and says what differs.
+//!
+//! Each module knows one kind of twin, and returns [`Difference`]s. If one of them alone can reach the failure, it is the cause.
+//! Otherwise they are leads, in the order of their [`Reach`].
+
+mod leads;
+mod node;
+pub(super) mod predecessor;
+mod probe;
+mod replica;
+mod shared;
+mod sibling;
+mod stack_file;
+
+pub use leads::find_leads;
+
+use super::{Cause, Failure};
+use std::cmp::Reverse;
+use std::path::Path;
+use swarm_model::{CheckContext, Clause, Remedy, Twin};
+
+/// Whether a difference can cause the failure.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Reach {
+    /// Healthy workloads differ like that too.
+    Unknown,
+    /// The twin was seen to work, and the program gets to see the difference.
+    Possible,
+    /// The failure itself points at it.
+    Confirmed,
+}
+
+impl Reach {
+    fn confirmed_if(is_confirmed: bool, otherwise: Self) -> Self {
+        if is_confirmed {
+            Self::Confirmed
+        } else {
+            otherwise
+        }
+    }
+}
+
+struct Difference {
+    twin: Twin,
+    reach: Reach,
+    /// A statement that names the twin.
+    text: String,
+    /// The smallest step towards the twin. Without one, the difference is too vague to be called the cause.
+    remedy: Option<Remedy>,
+}
+
+impl Difference {
+    fn lead(twin: Twin, text: String) -> Self {
+        Self {
+            twin,
+            reach: Reach::Unknown,
+            text,
+            remedy: None,
+        }
+    }
+}
+
+/// The differences from all twins, the likeliest cause first.
+fn compare<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Vec<Difference> {
+    let pair = replica::Pair::find(failure, ctx);
+    let mut all = probe::differences(failure, ctx);
+    all.extend(shared::difference(failure, ctx));
+    all.extend(pair.iter().flat_map(|pair| pair.differences(failure, ctx)));
+    all.extend(predecessor::differences(failure, ctx));
+    all.extend(stack_file::differences(failure, ctx));
+    all.extend(sibling::differences(failure, ctx));
+
+    // A replica that works has the whole specification too, and a nearer twin that worked says more than another service.
+    let has_nearer_twin = all
+        .iter()
+        .any(|it| it.twin < Twin::Sibling && it.reach > Reach::Unknown);
+    for difference in &mut all {
+        let is_cleared = match difference.twin {
+            Twin::Predecessor | Twin::StackFile | Twin::UndeployedFile => pair.is_some(),
+            Twin::Sibling => pair.is_some() || has_nearer_twin,
+            Twin::Probe | Twin::Holder | Twin::Replica => false,
+        };
+        if is_cleared {
+            difference.reach = Reach::Unknown;
+        }
+    }
+    all.sort_by_key(|it| (Reverse(it.reach), it.twin));
+    all
+}
+
+/// The difference that reaches the failure, if no other does so as well.
+fn only_cause(differences: Vec<Difference>) -> Option<Difference> {
+    let mut ranked = differences.into_iter();
+    let first = ranked.next().filter(|it| it.reach > Reach::Unknown)?;
+    ranked
+        .all(|other| other.reach < first.reach)
+        .then_some(first)
+}
+
+pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Cause> {
+    only_cause(compare(failure, ctx))?.into_cause(failure, ctx)
+}
+
+/// For a finding that has a cause already. A key that the deploy has dropped may still be behind that.
+pub(super) fn explain_by_stack_file<'a>(
+    failure: &Failure<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<Cause> {
+    only_cause(stack_file::differences(failure, ctx))?.into_cause(failure, ctx)
+}
+
+impl Difference {
+    fn into_cause<'a>(self, failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Cause> {
+        let remedy = self.remedy?;
+        if self.twin == Twin::Predecessor {
+            return Some(failure.with_last_change(Cause::reason(failure.observed(), remedy), ctx));
+        }
+        Some(Cause {
+            twin: Some(self.twin),
+            ..Cause::reason(
+                failure.observed_and(Clause::Also(self.text)),
+                remedy.needs_consent(),
+            )
+        })
+    }
+}
+
+impl<'a> Failure<'a> {
+    /// Whether another replica of the same version does not fail like this.
+    pub(in crate::service) fn has_working_replica(&self, ctx: &CheckContext<'a>) -> bool {
+        replica::Pair::find(self, ctx).is_some()
+    }
+
+    /// Whether one of its errors names this path, or one below it.
+    pub(super) fn names_path(&self, folder: &str) -> bool {
+        let is_separator = |char: char| char.is_whitespace() || "\"'`,;:()[]{}<>=".contains(char);
+        let mut words = self
+            .errors
+            .iter()
+            .flat_map(|error| error.split(is_separator));
+        folder.len() > 1
+            && words.any(|word| Path::new(word.trim_end_matches('.')).starts_with(folder))
+    }
+
+    /// Whether one of its errors has this name as a whole word.
+    fn names(&self, name: &str) -> bool {
+        const MIN_LENGTH: usize = 3;
+        let is_separator = |char: char| !char.is_alphanumeric() && !"_-".contains(char);
+        let mut words = self
+            .errors
+            .iter()
+            .flat_map(|error| error.split(is_separator));
+        name.len() >= MIN_LENGTH && words.any(|word| word == name)
+    }
+}
