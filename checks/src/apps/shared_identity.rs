@@ -99,9 +99,7 @@ fn shares_identity(member: &Member<'_>, other: &Member<'_>, identity: &Setting) 
         .identity
         .as_ref()
         .is_some_and(|theirs| theirs.value == identity.value);
-    // A template such as `{{.Task.Slot}}` becomes a different value in each task.
-    let is_template = identity.value.contains("{{");
-    has_same_value && !is_template && is_in_same_cluster(member, other)
+    has_same_value && !varies_by_task(&identity.value) && is_in_same_cluster(member, other)
 }
 
 fn is_in_same_cluster(member: &Member<'_>, other: &Member<'_>) -> bool {
@@ -143,8 +141,13 @@ fn is_running(member: &Member<'_>) -> bool {
 fn is_same_in_every_task(member: &Member<'_>, setting: &Setting) -> bool {
     let fixed = member
         .written(&setting.name)
-        .is_some_and(|value| !value.contains("{{"));
+        .is_some_and(|value| !varies_by_task(&value));
     fixed && has_several_replicas(member)
+}
+
+/// Swarm fills in a template such as `{{.Task.Slot}}` for each task, and a shell does so with `$HOSTNAME`.
+fn varies_by_task(value: &str) -> bool {
+    value.contains("{{") || value.contains('$')
 }
 
 fn has_several_replicas(member: &Member<'_>) -> bool {

@@ -22,8 +22,8 @@ check! {
     /// clients keep failing too; then one line is enough. If the error comes from a database, the check also looks at that
     /// database, its last update and its volume.
     ///
-    /// An unknown error is a warning if another replica or the version before does not log it, and an error if the task could
-    /// not reach its database at startup. If the program has logged it from its start, it is no finding; otherwise it is an info.
+    /// An unknown error is a warning if the version before did not log it or a twin shows its cause, and an error if the task could
+    /// not reach its database at startup. If all replicas have logged it from their start, it is no finding; otherwise it is an info.
     /// A program that keeps failing to reach a configured server is reported too. If a probe connects, the fault is in the task.
     ///
     /// ## How to fix it
@@ -291,7 +291,7 @@ fn is_about_own_resources(cause: &Explained<'_>) -> bool {
     )
 }
 
-/// An error that is not known is a warning if a twin lacks it, and nothing if the program has always logged it. It is an error if
+/// An error that is not known is a warning if it is new or a twin shows its cause, and nothing if the program has always logged it. It is an error if
 /// the task began with a failed connection to a server that answers now.
 fn report_unknown_error<'a>(
     workload: &RunningWorkload<'a>,
@@ -311,17 +311,19 @@ fn report_unknown_error<'a>(
         .as_ref()
         .is_some_and(|relayed| relayed.is_to_blame(workload, &failure.advice, ctx));
 
-    if !has_reason && let Some((server, failure)) = find_database_missed_at_start(workload, ctx) {
-        report_early_start(workload, client, server, failure, out);
-        return;
-    }
-
-    let stands_out = is_sure_error(line) && (failure.is_new() || failure.has_working_replica(ctx));
+    let is_alone = failure.has_working_replica(ctx);
     let is_changed = workload
         .service
         .is_some_and(|it| it.was_just_updated(ctx.snapshot.taken));
-    let is_usual = client.fails_since_start && !is_changed && relayed.is_none();
-    if is_usual && !stands_out && !failure.find_cause(ctx).is_reason {
+    // An error that the server has sent shows a connection, and one that another replica lacks, or that is older than the task, has another cause.
+    let may_lack_connection = relayed.is_none() && !is_alone && (!is_changed || failure.is_new());
+    if may_lack_connection
+        && let Some((server, failure)) = find_database_missed_at_start(workload, ctx)
+    {
+        return report_early_start(workload, client, server, failure, out);
+    }
+    let is_usual = client.fails_since_start && !is_changed && !is_alone && relayed.is_none();
+    if is_usual && !failure.find_cause(ctx).is_reason {
         return;
     }
 
@@ -335,10 +337,12 @@ fn report_unknown_error<'a>(
         workload.evidence(quote_repeated_lines(client)),
     );
     failure.explain(finding.severity(Severity::Info), ctx);
-    if stands_out {
+    if is_sure_error(line) && ((failure.is_new() && !is_alone) || finding.twin.is_some()) {
         finding
             .severity(Severity::Warning)
             .confidence(Confidence::Medium);
+    } else if is_alone {
+        finding.leads = cause::find_leads(name, Some(finding), ctx);
     }
 
     if let Some(relayed) = relayed {

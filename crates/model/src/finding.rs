@@ -61,6 +61,8 @@ pub enum ExplanationDepth {
 pub enum Twin {
     /// The doctor's own probe of a server that the program fails to reach.
     Probe,
+    /// Likewise, if the program connects and gets no answer.
+    Server,
     /// A running task that has the same volume or port.
     Holder,
     Replica,

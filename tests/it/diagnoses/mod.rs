@@ -14,4 +14,5 @@ mod rollout;
 mod routes;
 pub(crate) mod stories;
 mod troubles;
+mod twins;
 mod worker_tasks;

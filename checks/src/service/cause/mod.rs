@@ -31,7 +31,10 @@ pub use remaining::with_cause;
 pub use route::{explain_missing_route, scaled_down};
 pub use twin::find_leads;
 
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
 use swarm_model::paths::RunningWorkload;
+use swarm_model::program_output::word_ranges;
 use swarm_model::{
     CheckContext, Clause, Confidence, Effect, ExplanationDepth, Finding, Remedy, Twin,
 };
@@ -42,6 +45,7 @@ type Explainer = for<'a> fn(&Failure<'a>, &CheckContext<'a>) -> Option<Cause>;
 const EXPLAINERS: &[Explainer] = &[
     limits::explain,
     overload::explain,
+    twin::explain_by_task,
     settings::explain,
     settings::explain_by_server,
     twin::explain,
@@ -51,6 +55,17 @@ const EXPLAINERS: &[Explainer] = &[
     relayed::explain,
     waiting::explain,
 ];
+
+/// Whether an explainer looks for this word in an error. A bundle has to keep it, or it would give another cause.
+pub fn is_telling_word(word: &str) -> bool {
+    static WORDS: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
+        let phrases = overrides::phrases().chain(twin::phrases());
+        phrases
+            .flat_map(|phrase| word_ranges(phrase).into_iter().map(|word| &phrase[word]))
+            .collect()
+    });
+    WORDS.contains(word.to_ascii_lowercase().as_str())
+}
 
 /// How requests fail.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -204,6 +204,12 @@ pub(super) fn is_due_to_override(error: &str, service: &Service) -> bool {
     })
 }
 
+/// The phrases that show an override to be the cause.
+pub(super) fn phrases() -> impl Iterator<Item = &'static str> {
+    let errors = TABLE.setting.iter().flat_map(|row| &row.errors);
+    errors.map(String::as_str).chain(TEMPORARY_FOLDERS)
+}
+
 /// Whether one of these errors is known to come if the deploy drops this key.
 pub(super) fn is_due_to_dropped(key: &str, errors: &[&str]) -> bool {
     let mut rows = TABLE

@@ -3,7 +3,7 @@
 use super::super::cause::{Failure, without_time};
 use std::collections::BTreeSet;
 use swarm_model::paths::{RunningWorkload, Trace};
-use swarm_model::{CheckContext, Clause, Confidence, Findings, Look, Severity, Subject};
+use swarm_model::{CheckContext, Clause, Confidence, Findings, Look, Severity, Subject, Twin};
 
 /// A server that has run for fewer seconds may have opened its port since the last attempt.
 const SETTLED_UPTIME: i64 = 120;
@@ -49,13 +49,13 @@ pub(super) fn report<'a>(
                 .explain(finding.confidence(Confidence::Medium), ctx);
             finding.connections.push(trace.ends());
 
-            if finding.twin.is_some()
+            if finding.twin == Some(Twin::Probe)
                 && trace
                     .server_uptime()
                     .is_none_or(|uptime| uptime >= SETTLED_UPTIME)
             {
                 finding.severity(Severity::Error);
-            } else if finding.twin.is_none() {
+            } else if finding.twin != Some(Twin::Probe) {
                 finding.add_clauses([Clause::Quote {
                     source: "it logs".to_owned(),
                     line: without_time(line).trim().to_owned(),

@@ -3,6 +3,7 @@
 use super::{hosts_in_values, known_names};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use swarm_checks::service::cause::is_telling_word;
 use swarm_facts::artifact::{self, Artifact as _};
 use swarm_facts::bundle::Bundle;
 use swarm_facts::messages::{self, edit_under};
@@ -28,7 +29,9 @@ pub(crate) fn keep_matched_words(bundle: &mut Bundle, public: &BTreeSet<String>)
         if GROUPS_WITH_OUTPUT.contains(&entry.need)
             && let Some(content) = bundle.artifacts.get_mut(&entry.artifact)
         {
-            edit_under(&line_keys, content, &|line| matched_words(line, &is_public));
+            edit_under(&line_keys, content, &|line| {
+                matched_words(line, &|word| is_public(word) || is_telling_word(word))
+            });
         }
     }
 

@@ -36,6 +36,9 @@ pub struct Requests {
     pub total: u32,
     /// How many got 500, 502, 503 or 504.
     pub failed: u32,
+    /// How many got another status from 400 on, such as 401 or 404.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub refused: u32,
     /// How many others took 2 s or more, or were given up by their client.
     pub slow: u32,
     /// How many of the latest requests in a row failed or were slow.
@@ -56,6 +59,10 @@ pub struct Requests {
     /// Whether the log leaves out requests that succeed, so that the share of failures is unknown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub omits_successes: bool,
+}
+
+fn is_zero(count: &u32) -> bool {
+    *count == 0
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -117,6 +124,7 @@ impl Tally {
 
         requests.total += 1;
         requests.failed += u32::from(has_failed);
+        requests.refused += u32::from(status >= 400 && status != ABANDONED && !has_failed);
         requests.slow += u32::from(is_slow);
         requests.streak = if has_failed || is_slow {
             requests.streak + 1

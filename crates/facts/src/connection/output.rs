@@ -297,6 +297,8 @@ pub(super) fn words(line: &str) -> impl Iterator<Item = &str> {
 fn unresolved_targets(line: &str) -> impl Iterator<Item = Target<'_>> {
     WORDS.before_name.words().filter_map(move |phrase| {
         let (_, rest) = line.split_once(phrase)?;
+        // NATS writes `lookup for host "db"`.
+        let rest = rest.trim_start().strip_prefix("for host ").unwrap_or(rest);
         let Address { host, port, .. } = Address::parse(words(rest).next()?.trim_end_matches(']'))?;
         Some(Target { host, port })
     })
@@ -424,6 +426,10 @@ mod tests {
                 "127.0.0.1:6379 Refused",
             ),
             ("Error: getaddrinfo ENOTFOUND cache", "cache Unresolved"),
+            (
+                r#"lookup for host "db": lookup db on 127.0.0.11:53: server misbehaving"#,
+                "db Unresolved",
+            ),
             (
                 "main.go:12: dial tcp: lookup db on 127.0.0.11:53: no such host",
                 "db Unresolved",

@@ -43,7 +43,21 @@ pub fn find_leads(name: &str, finding: Option<&Finding>, ctx: &CheckContext<'_>)
         return leads;
     }
 
-    leads.extend(recent_events(&workload, said, ctx));
+    // The finding of a repeated error quotes it.
+    let is_quoted = |lead: &String| {
+        finding.is_some_and(|it| {
+            it.is_searched
+                && failure.errors.iter().any(|error| {
+                    let error = without_time(error).trim();
+                    lead.contains(error) && it.draft().contains(error)
+                })
+        })
+    };
+    leads.extend(
+        recent_events(&workload, said, ctx)
+            .into_iter()
+            .filter(|lead| !is_quoted(lead)),
+    );
     let servers = servers_of(&workload, ctx).into_iter();
     let servers = Vec::from_iter(servers.filter_map(|server| find_workload(server.name, ctx)));
     for server in &servers {
@@ -64,7 +78,7 @@ pub fn find_leads(name: &str, finding: Option<&Finding>, ctx: &CheckContext<'_>)
     leads.extend(
         workload
             .service
-            .filter(|_| finding.is_some())
+            .filter(|_| finding.is_some() && !failure.has_working_replica(ctx))
             .and_then(|it| stack_file::missing_file(it, ctx)),
     );
     leads

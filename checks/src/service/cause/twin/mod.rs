@@ -5,6 +5,7 @@
 
 mod leads;
 mod node;
+mod pair;
 pub(super) mod predecessor;
 mod probe;
 mod replica;
@@ -62,7 +63,7 @@ impl Difference {
 
 /// The differences from all twins, the likeliest cause first.
 fn compare<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Vec<Difference> {
-    let pair = replica::Pair::find(failure, ctx);
+    let pair = pair::Pair::find(failure, ctx);
     let mut all = probe::differences(failure, ctx);
     all.extend(shared::difference(failure, ctx));
     all.extend(pair.iter().flat_map(|pair| pair.differences(failure, ctx)));
@@ -78,7 +79,7 @@ fn compare<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Vec<Difference>
         let is_cleared = match difference.twin {
             Twin::Predecessor | Twin::StackFile | Twin::UndeployedFile => pair.is_some(),
             Twin::Sibling => pair.is_some() || has_nearer_twin,
-            Twin::Probe | Twin::Holder | Twin::Replica => false,
+            Twin::Probe | Twin::Server | Twin::Holder | Twin::Replica => false,
         };
         if is_cleared {
             difference.reach = Reach::Unknown;
@@ -97,8 +98,30 @@ fn only_cause(differences: Vec<Difference>) -> Option<Difference> {
         .then_some(first)
 }
 
+/// The phrases that the twins look for in an error.
+pub(super) fn phrases() -> impl Iterator<Item = &'static str> {
+    shared::TAKEN
+        .into_iter()
+        .chain(shared::GAVE_UP)
+        .chain(replica::STANDS_BY)
+        .chain(probe::OF_READING)
+        .chain(probe::OF_CONNECTING)
+}
+
 pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Cause> {
     only_cause(compare(failure, ctx))?.into_cause(failure, ctx)
+}
+
+/// A running task that has the same specification, or holds what the error names, says more than any setting.
+pub(super) fn explain_by_task<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Cause> {
+    let mut all = Vec::from_iter(shared::difference(failure, ctx));
+    all.extend(
+        pair::Pair::find(failure, ctx)
+            .into_iter()
+            .flat_map(|pair| pair.differences(failure, ctx)),
+    );
+    all.retain(|it| it.reach == Reach::Confirmed);
+    only_cause(all)?.into_cause(failure, ctx)
 }
 
 /// For a finding that has a cause already. A key that the deploy has dropped may still be behind that.
@@ -128,7 +151,7 @@ impl Difference {
 impl<'a> Failure<'a> {
     /// Whether another replica of the same version does not fail like this.
     pub(in crate::service) fn has_working_replica(&self, ctx: &CheckContext<'a>) -> bool {
-        replica::Pair::find(self, ctx).is_some()
+        pair::Pair::find(self, ctx).is_some()
     }
 
     /// Whether one of its errors names this path, or one below it.
@@ -140,6 +163,18 @@ impl<'a> Failure<'a> {
             .flat_map(|error| error.split(is_separator));
         folder.len() > 1
             && words.any(|word| Path::new(word.trim_end_matches('.')).starts_with(folder))
+    }
+
+    /// Whether one of its errors has one of these phrases, as whole words in any case.
+    fn says(&self, phrases: &[&str]) -> bool {
+        self.errors.iter().any(|error| {
+            let words = error
+                .to_ascii_lowercase()
+                .replace(|char: char| !char.is_alphanumeric(), " ");
+            phrases
+                .iter()
+                .any(|phrase| format!(" {words} ").contains(&format!(" {phrase} ")))
+        })
     }
 
     /// Whether one of its errors has this name as a whole word.

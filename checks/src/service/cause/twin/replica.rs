@@ -1,131 +1,166 @@
 //! Another replica of the same version as the twin. It has the same specification, so what differs is its node, its slot or its past.
 
 use super::super::Failure;
-use super::super::failure::ended_tasks;
-use super::{Difference, Reach, Twin, node};
-use std::collections::BTreeMap;
-use std::net::IpAddr;
-use swarm_facts::connection::{Client, is_same_error};
-use swarm_facts::service::{Service, Task};
+use super::pair::Pair;
+use super::{Difference, Reach, Twin, node, shared};
+use swarm_facts::connection::access::Requests;
+use swarm_facts::service::Service;
 use swarm_facts::workload::Part;
-use swarm_facts::{NodeName, SignedDuration, TaskState, Timestamp};
-use swarm_model::requests::sent_requests;
 use swarm_model::tasks::local_data::LocalData;
-use swarm_model::tasks::task_slots::{nodes_of, task_lifetime};
-use swarm_model::{CheckContext, Remedy, ServiceChange, Step, Target, freshness};
+use swarm_model::{CheckContext, ServiceChange, Step, Target};
 
-/// A replica that has run for less has not had the time to crash.
-const MIN_UPTIME: SignedDuration = SignedDuration::from_secs(15);
-/// The errors of a log count for this long.
-const ERROR_WINDOW: SignedDuration = SignedDuration::from_mins(5);
+/// Fewer requests to a route may all fail by chance.
+const MIN_REQUESTS: u32 = 3;
+/// Words by which a replica says that it leaves the work to another.
+pub(super) const STANDS_BY: [&str; 3] = ["standby", "leader", "follower"];
 
-/// A task, or on a worker just its container.
-struct Replica<'a> {
-    task: Option<&'a Task>,
-    log: Option<&'a Client>,
-    node: NodeName,
-    started: Option<Timestamp>,
-    /// Whether it has answered each of the doctor's requests, if it got one.
-    has_answered: Option<bool>,
+/// What the failing replica does, and the other does not.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Contrast {
+    Crashes,
+    /// It has not been seen to serve what the other serves. A refusal, such as 401, is no error of the program.
+    NeverServed {
+        only_refuses: bool,
+    },
+    StoppedServing,
+    /// That proves little: one replica may well get all the clients that make mistakes, or all the work.
+    OnlyLogs,
 }
 
-pub(super) struct Pair<'a> {
-    failing: Replica<'a>,
-    working: Replica<'a>,
+impl Contrast {
+    /// The reach of a difference that the task has had from its start.
+    fn reach_from_start(self) -> Reach {
+        match self {
+            Self::Crashes | Self::NeverServed { .. } => Reach::Possible,
+            Self::StoppedServing | Self::OnlyLogs => Reach::Unknown,
+        }
+    }
 }
 
 impl<'a> Pair<'a> {
-    pub(super) fn find(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Self> {
-        let mut replicas = running_replicas(failure, ctx);
-        let failing = match failure.ended() {
-            Some(task) => Replica::of_task(task, ctx).filter(|_| {
-                failure
-                    .workload
-                    .service
-                    .is_some_and(|it| it.template == task.template)
-            })?,
-            None => replicas.remove(replicas.iter().position(|it| it.shows(failure))?),
-        };
-        // One on the same node differs in less.
-        replicas.sort_by_key(|it| it.node != failing.node);
-        let working = replicas
-            .into_iter()
-            .find(|it| it.works_beside(&failing, failure, ctx))?;
-        Some(Self { failing, working })
-    }
-
     pub(super) fn differences(
         &self,
         failure: &Failure<'a>,
         ctx: &CheckContext<'a>,
     ) -> Vec<Difference> {
-        let (bad, good) = (&self.failing.node, &self.working.node);
-        let name = failure.workload.name;
-        let mut all = Vec::from_iter(
-            failure
-                .workload
-                .service
-                .and_then(|service| self.slot(service)),
-        );
-        let mut may_differ_unseen = false;
-
-        if bad != good {
-            let beside =
-                |what: &str| format!("{name} shows no failure on {good}, and {bad} has {what}");
-            let mut add = |reach, what: &str, remedy| {
-                all.push(Difference {
-                    twin: Twin::Replica,
-                    reach,
-                    text: beside(what),
-                    remedy,
-                })
-            };
-            let mounts = failure
-                .workload
-                .service
-                .iter()
-                .flat_map(|service| &service.mounts);
-            for mount in mounts.filter(|mount| LocalData::behind(mount).is_some()) {
-                let source = &mount.source;
-                add(
-                    Reach::confirmed_if(failure.names_path(&mount.target), Reach::Possible),
-                    &format!("its own copy of {source}"),
-                    Some(remedy!("service/match-data", bad, name, source, good)),
-                );
-            }
-            match self.has_same_image() {
-                Some(true) => {}
-                Some(false) => add(
-                    Reach::Possible,
-                    "another image under the same tag",
-                    Some(remedy!("service/match-image", bad, name, good)),
-                ),
-                None => {
-                    may_differ_unseen = true;
-                    add(
-                        Reach::Unknown,
-                        "its own copy of the image, whose tag may be another build there",
-                        None,
-                    );
-                }
-            }
-            let settings = node::differences(bad, good, ctx);
-            if !settings.is_empty() {
-                may_differ_unseen = true;
-                all.insert(
-                    0,
-                    Difference::lead(Twin::Replica, beside(&settings.join("; "))),
-                );
-            }
+        let contrast = self.contrast(failure);
+        let service = failure.workload.service;
+        let mut all = Vec::from_iter(service.and_then(|service| self.slot(service, contrast)));
+        if self.failing.node != self.working.node {
+            all.extend(self.of_nodes(failure, contrast, ctx));
         }
-
-        // A program that starts anew with each task, and still crashes, has kept nothing.
-        if failure.ended().is_none() {
-            let is_all_that_differs =
-                !may_differ_unseen && all.iter().all(|it| it.reach == Reach::Unknown);
-            all.insert(0, self.memory(failure, is_all_that_differs));
+        if let Some(memory) = self.memory(failure, contrast, &all) {
+            // Beside requests that fail, what was seen to differ comes before this guess.
+            let is_last = matches!(contrast, Contrast::NeverServed { .. });
+            all.insert(if is_last { all.len() } else { 0 }, memory);
         }
         all
+    }
+
+    fn contrast(&self, failure: &Failure<'a>) -> Contrast {
+        if failure.ended().is_some() {
+            return Contrast::Crashes;
+        }
+        let [own, other] =
+            [&self.failing, &self.working].map(|it| it.log.map_or(&[][..], |log| &log.requests));
+        let unserved = |it: &Requests| it.refused + it.failed;
+        let lost = own.iter().find(|it| {
+            let is_lost = (unserved(it) == it.total && it.total >= MIN_REQUESTS)
+                || (it.failed >= MIN_REQUESTS && it.streak >= MIN_REQUESTS);
+            is_lost
+                && other
+                    .iter()
+                    .any(|twin| twin.route == it.route && twin.total > 1 && unserved(twin) == 0)
+        });
+        match lost {
+            Some(it) if unserved(it) == it.total => Contrast::NeverServed {
+                only_refuses: it.failed == 0,
+            },
+            Some(_) => Contrast::StoppedServing,
+            None if self.failing.has_answered == Some(false) => Contrast::NeverServed {
+                only_refuses: false,
+            },
+            None => Contrast::OnlyLogs,
+        }
+    }
+
+    fn of_nodes(
+        &self,
+        failure: &Failure<'a>,
+        contrast: Contrast,
+        ctx: &CheckContext<'a>,
+    ) -> Vec<Difference> {
+        let (name, bad, good) = (
+            failure.workload.name,
+            &self.failing.node,
+            &self.working.node,
+        );
+        let difference = |reach, what: &str, remedy| Difference {
+            twin: Twin::Replica,
+            reach,
+            text: format!("{name} shows no failure on {good}, and {bad} has {what}"),
+            remedy,
+        };
+
+        let mounts = failure
+            .workload
+            .service
+            .iter()
+            .flat_map(|service| &service.mounts);
+        let mut all = Vec::from_iter(
+            mounts
+                .filter(|mount| LocalData::behind(mount).is_some())
+                .map(|mount| {
+                    // A visitor can make a server name any path.
+                    let is_named = failure.names_path(&mount.target)
+                        && !(contrast == Contrast::OnlyLogs && self.has_visitors());
+                    let unnamed = if contrast == Contrast::OnlyLogs {
+                        Reach::Unknown
+                    } else {
+                        Reach::Possible
+                    };
+                    let source = &mount.source;
+                    difference(
+                        Reach::confirmed_if(is_named, unnamed),
+                        &format!("its own copy of {source}"),
+                        Some(remedy!("service/match-data", bad, name, source, good)),
+                    )
+                }),
+        );
+
+        // Two builds of one source have different IDs too.
+        all.extend(match self.has_same_image() {
+            Some(true) => None,
+            Some(false) => Some(difference(
+                contrast.reach_from_start(),
+                "another image under the same tag",
+                Some(remedy!("service/match-image", bad, name, good)),
+            )),
+            None => Some(difference(
+                Reach::Unknown,
+                "its own copy of the image, whose tag may be another build there",
+                None,
+            )),
+        });
+
+        let settings = node::differences(bad, good, ctx);
+        if !settings.is_empty() {
+            // The versions of the kernel and the engine differ in most swarms.
+            let is_version = |it: &String| it.starts_with("kernel=") || it.starts_with("engine=");
+            let reach = if settings.iter().all(is_version) {
+                Reach::Unknown
+            } else {
+                contrast.reach_from_start()
+            };
+            all.push(difference(reach, &settings.join("; "), None));
+        }
+        all
+    }
+
+    fn has_visitors(&self) -> bool {
+        [&self.failing, &self.working]
+            .iter()
+            .any(|it| it.log.is_some_and(|log| !log.requests.is_empty()))
     }
 
     /// `None` unless a digest pins the image, or both containers were seen.
@@ -143,7 +178,7 @@ impl<'a> Pair<'a> {
     }
 
     /// A template gives each slot a setting of its own.
-    fn slot(&self, service: &Service) -> Option<Difference> {
+    fn slot(&self, service: &Service, contrast: Contrast) -> Option<Difference> {
         let (own, other) = (self.failing.task?.slot, self.working.task?.slot);
         let mut settings = service.workload.settings();
         let (key, ..) = settings.find(|(_, part, value)| {
@@ -152,7 +187,7 @@ impl<'a> Pair<'a> {
         let (name, key) = (&service.name, key.last()?);
         Some(Difference {
             twin: Twin::Replica,
-            reach: Reach::Possible,
+            reach: contrast.reach_from_start(),
             text: format!(
                 "slot {other} of {name} shows no failure, and slot {own} has its own {key}"
             ),
@@ -167,202 +202,100 @@ impl<'a> Pair<'a> {
         })
     }
 
-    /// What one process knows and the other does not, such as a login.
-    fn memory(&self, failure: &Failure<'a>, is_all_that_differs: bool) -> Difference {
+    /// What one process knows and the other does not. Nobody can see that, so it is the cause only if nothing else can be.
+    fn memory(
+        &self,
+        failure: &Failure<'a>,
+        contrast: Contrast,
+        others: &[Difference],
+    ) -> Option<Difference> {
         let (name, bad, good) = (
             failure.workload.name,
             &self.failing.node,
             &self.working.node,
         );
-        let scaled_from = failure
-            .workload
-            .service
-            .and_then(|service| self.count_before_scaling(service));
-        let text = match scaled_from {
-            Some(_) => format!(
-                "only the replica that the scaling has added on {bad} fails: it lacks what the older one on {good} keeps in memory, such as a login"
+        let is_all_that_reaches = others.iter().all(|it| it.reach == Reach::Unknown);
+        let was_added = self.was_added(failure);
+        let is_login = match contrast {
+            Contrast::Crashes => return None,
+            Contrast::NeverServed { only_refuses } => only_refuses,
+            Contrast::StoppedServing => false,
+            Contrast::OnlyLogs => {
+                was_added
+                    && !self.has_visitors()
+                    && !failure.says(&STANDS_BY)
+                    && !failure.says(&shared::TAKEN)
+            }
+        };
+
+        let advice = "run one replica, in the stack file too, until the program keeps such state in a shared store or the proxy sends each client to one replica";
+        let scale = Step::update(name, advice, [ServiceChange::Replicas(1)]);
+        let replace = self
+            .failing
+            .log
+            .map(|log| step!("service/replace-one-task", bad, container = log.container));
+        let (text, is_cause, steps) = match contrast {
+            _ if is_login && was_added => (
+                format!(
+                    "only the replica that the scaling has added on {bad} fails, so it probably lacks what the older one on {good} keeps in memory, such as a login"
+                ),
+                is_all_that_reaches,
+                vec![scale],
             ),
-            None => format!(
-                "one replica of {name} on {bad} fails and one on {good} does not: they differ in what each keeps in memory, such as a login"
+            _ if is_login => (
+                format!(
+                    "one replica of {name} on {bad} refuses requests that one on {good} serves, so it probably lacks what that one keeps in memory, such as a login"
+                ),
+                is_all_that_reaches,
+                vec![scale],
+            ),
+            Contrast::StoppedServing => (
+                format!(
+                    "one replica of {name} on {bad} fails requests that it has served before, and that one on {good} still serves, so its process is probably in a bad state"
+                ),
+                is_all_that_reaches,
+                Vec::from_iter(replace),
+            ),
+            Contrast::NeverServed { .. } => (
+                format!(
+                    "one replica of {name} on {bad} fails requests that one on {good} serves, and they may differ in what each keeps in memory"
+                ),
+                others.is_empty(),
+                replace.into_iter().chain([scale.instead()]).collect(),
+            ),
+            Contrast::Crashes | Contrast::OnlyLogs => (
+                format!(
+                    "a replica of {name} on {good} does not log that: it may get other clients or work, or keep something else in memory"
+                ),
+                false,
+                Vec::new(),
             ),
         };
-        Difference {
+        Some(Difference {
             twin: Twin::Replica,
-            reach: if scaled_from.is_some() || is_all_that_differs {
+            reach: if is_cause {
                 Reach::Possible
             } else {
                 Reach::Unknown
             },
             text,
-            remedy: Some(self.share_memory(name, scaled_from)),
-        }
-    }
-
-    fn share_memory(&self, name: &str, scaled_from: Option<u64>) -> Remedy {
-        let text = "run one replica, in the stack file too, until the program keeps such state in a shared store or the proxy sends each client to one replica";
-        let scale = Step::update(name, text, [ServiceChange::Replicas(1)]);
-        let remedy = remedy!("service/share-memory", Target::AnyManager, name);
-        let has_worked = self
-            .failing
-            .log
-            .filter(|log| !log.fails_since_start && scaled_from.is_none());
-        match has_worked {
-            Some(log) => remedy.then([
-                step!(
-                    "service/replace-one-task",
-                    &self.failing.node,
-                    container = log.container
-                ),
-                scale.instead(),
-            ]),
-            None => remedy.then([scale]),
-        }
-    }
-
-    /// The earlier number of replicas, if the last update has added the failing one to the one that works.
-    fn count_before_scaling(&self, service: &Service) -> Option<u64> {
-        let before = service.updated_in(Part::Replicas).next()?.old.as_u64()?;
-        let (failing, working) = (self.failing.task?, self.working.task?);
-        (Some(before) < service.replicas
-            && failing.slot > before
-            && working.slot <= before
-            && working.created < failing.created)
-            .then_some(before)
-    }
-}
-
-impl<'a> Replica<'a> {
-    fn of_task(task: &'a Task, ctx: &CheckContext<'a>) -> Option<Self> {
-        Some(Self {
-            task: Some(task),
-            log: None,
-            node: nodes_of([task], ctx).pop()?,
-            started: task.since,
-            has_answered: None,
+            remedy: Some(remedy!("service/share-memory", Target::AnyManager, name).then(steps)),
         })
     }
 
-    fn shows(&self, failure: &Failure<'_>) -> bool {
-        let has_logged = self.log.is_some_and(|log| {
-            let connections = log
-                .dependencies
-                .iter()
-                .filter_map(|it| Some(&it.failure.as_ref()?.line));
-            let mut lines = log.present_errors().chain(&log.errors).chain(connections);
-            match failure.errors[..] {
-                [] => log.requests.iter().any(|requests| requests.failed > 0),
-                _ => lines.any(|line| {
-                    failure
-                        .errors
-                        .iter()
-                        .any(|error| is_same_error(line, error))
-                }),
-            }
-        });
-        has_logged || self.has_answered == Some(false)
-    }
-
-    fn works_beside(&self, failing: &Self, failure: &Failure<'a>, ctx: &CheckContext<'a>) -> bool {
-        if self.shows(failure)
-            || self
-                .log
-                .is_some_and(|log| log.present_errors().next().is_some())
-        {
+    /// Whether the last update has only added the failing replica to the one that works.
+    fn was_added(&self, failure: &Failure<'a>) -> bool {
+        let (Some(service), Some(failing), Some(working)) = (
+            failure.workload.service,
+            self.failing.task,
+            self.working.task,
+        ) else {
             return false;
-        }
-        let uptime = ctx.age_of(self.started);
-        if let (Some(ended), Some(service)) = (failure.ended(), failure.workload.service) {
-            let mut crashes = ended_tasks(service, ctx)
-                .filter(|task| ctx.age_of(task.since) <= freshness::RETRIED);
-            let has_crashed_too = self.task.is_some_and(|own| {
-                crashes.any(|it| {
-                    it.slot == own.slot
-                        && it.node == own.node
-                        && ctx.age_of(it.since) <= uptime + MIN_UPTIME
-                        && uptime < ERROR_WINDOW
-                })
-            });
-            return !has_crashed_too && uptime >= MIN_UPTIME.max(task_lifetime(ended, ctx) * 2);
-        }
-        // The answers to our own requests say more than a log. A log has to cover about as much time as the one with the errors.
-        let is_read = self
-            .log
-            .is_some_and(|log| log.unread_output.is_none() && log.unseen.is_none());
-        match (failing.has_answered, self.has_answered) {
-            (Some(false), answer) => answer == Some(true),
-            _ => {
-                is_read
-                    && !failure.errors.is_empty()
-                    && uptime * 2 >= ctx.age_of(failing.started).min(ERROR_WINDOW)
-            }
-        }
-    }
-}
-
-fn running_replicas<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Vec<Replica<'a>> {
-    let name = failure.workload.name;
-    let mut logs = BTreeMap::new();
-    for host in &ctx.snapshot.hosts {
-        for client in host
-            .clients
-            .items()
-            .iter()
-            .filter(|client| client.service == name)
-        {
-            // A container that was seen from inside replaces its mere log.
-            if client.elsewhere.is_none() || !logs.contains_key(&client.container) {
-                logs.insert(&client.container, (client, &host.name));
-            }
-        }
-    }
-
-    let Some(service) = ctx.service_named(name) else {
-        let of_container = |(log, node): (&'a Client, &NodeName)| Replica {
-            task: None,
-            log: Some(log),
-            node: node.clone(),
-            started: log.started,
-            has_answered: None,
         };
-        return logs.into_values().map(of_container).collect();
-    };
-
-    let answers = answers_by_address(ctx);
-    let running = ctx.tasks_of(service).filter(|task| {
-        task.state == TaskState::Running
-            && task.desired == TaskState::Running
-            && task.template == service.template
-    });
-    let replicas = running.filter_map(|task| {
-        Some(Replica {
-            log: task
-                .container
-                .as_ref()
-                .and_then(|id| logs.get(id))
-                .map(|(log, _)| *log),
-            has_answered: task
-                .addresses
-                .iter()
-                .filter_map(|addr| answers.get(addr).copied())
-                .min(),
-            ..Replica::of_task(task, ctx)?
-        })
-    });
-    replicas.collect()
-}
-
-/// Whether the task at each address has answered all of the doctor's HTTP requests.
-fn answers_by_address(ctx: &CheckContext<'_>) -> BTreeMap<IpAddr, bool> {
-    let mut answers = BTreeMap::new();
-    for sent in sent_requests(ctx) {
-        for exchange in sent
-            .request
-            .backends
-            .iter()
-            .flat_map(|backend| &backend.tasks)
-        {
-            *answers.entry(exchange.addr.ip()).or_insert(true) &= exchange.succeeded();
-        }
+        let before = service
+            .updated_in(Part::Replicas)
+            .find_map(|it| it.old.as_u64());
+        let is_added = before.is_some_and(|before| failing.slot > before && working.slot <= before);
+        is_added && service.changed.is_empty() && working.created < failing.created
     }
-    answers
 }

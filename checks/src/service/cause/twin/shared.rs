@@ -12,18 +12,22 @@ use swarm_model::tasks::task_slots::never_started;
 use swarm_model::{CheckContext, Remedy, ServiceChange, Step, Target};
 
 /// Words by which an error says that it could not have something to itself.
-const TAKEN: [&str; 8] = [
+pub(super) const TAKEN: [&str; 12] = [
     "lock",
+    "locked",
+    "locking",
+    "flock",
+    "lockfile",
     "in use",
     "busy",
-    "already",
+    "already running",
     "another process",
     "another instance",
     "temporarily unavailable",
     "exclusive",
 ];
 /// A program that waits for a lock may only say that it gave up.
-const GAVE_UP: [&str; 2] = ["timeout", "timed out"];
+pub(super) const GAVE_UP: [&str; 2] = ["timeout", "timed out"];
 
 /// A task that ran on the same node before the failed one was created, and still does.
 struct Holder<'a> {
@@ -36,15 +40,6 @@ pub(super) fn difference<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> O
         .ended()
         .filter(|task| !never_started(task) && !is_killed(task))?;
     let service = ctx.service(&failed.service)?;
-    let says = |words: &[&str]| {
-        let mut errors = failure.errors.iter().map(|error| {
-            error
-                .to_ascii_lowercase()
-                .replace("block", "")
-                .replace("clock", "")
-        });
-        errors.any(|error| words.iter().any(|word| error.contains(word)))
-    };
     let holder_among = |fits: &dyn Fn(&Service) -> bool| {
         let mut services = std::iter::once(service)
             .chain(ctx.known_services())
@@ -64,7 +59,7 @@ pub(super) fn difference<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> O
         .networks
         .iter()
         .any(|id| network_name(id, ctx) == "host");
-    if is_on_host && says(&["address already in use", "eaddrinuse"]) {
+    if is_on_host && failure.says(&["address already in use", "eaddrinuse"]) {
         let holder = holder_among(&|other| other.id == service.id)?;
         return Some(holder.holding(
             "the port on the node's own network",
@@ -90,9 +85,9 @@ pub(super) fn difference<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> O
                     .any(|it| it.source == mount.source && is_shareable(it))
             })?;
             let is_named = failure.names_path(&mount.target);
-            let is_taken = says(&TAKEN) && !says(&["address already"]);
+            let is_taken = failure.says(&TAKEN) && !failure.says(&["address"]);
             let reach = match (
-                is_data_in_use || (is_named && (is_taken || says(&GAVE_UP))),
+                is_data_in_use || (is_named && (is_taken || failure.says(&GAVE_UP))),
                 is_taken,
             ) {
                 (true, _) => Reach::Confirmed,

@@ -24,7 +24,9 @@ pub(super) fn differences<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> 
     };
     let mut all = of_same_image(service, failure, ctx);
     let mut servers = workload.dependencies.iter();
-    let of_client = servers.find_map(|server| compare_with_working_client(server, workload, ctx));
+    let of_client = servers
+        .find_map(|server| compare_with_working_client(server, workload, ctx))
+        .filter(|_| all.is_empty());
     let unique = overrides::describe_unique_overrides(service, ctx);
     all.extend(
         of_client
@@ -84,10 +86,10 @@ fn of_same_image<'a>(
                 twin = twin.name
             )),
         };
-        (!is_named, difference)
+        ((!is_named, setting.part == Part::Command), difference)
     });
     let mut ranked = Vec::from_iter(differences);
-    ranked.sort_by_key(|(is_unnamed, _)| *is_unnamed);
+    ranked.sort_by_key(|(order, _)| *order);
     ranked
         .into_iter()
         .map(|(_, difference)| difference)

@@ -48,6 +48,7 @@ pub(super) fn differences<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> 
         written.access(),
         written.network(),
         written.name(),
+        written.empty_variable(),
     ];
     dropped
         .into_iter()
@@ -147,7 +148,12 @@ impl Written<'_, '_> {
         self.difference(
             "shm_size",
             *line,
-            self.reach_of("shm_size"),
+            self.reach_of("shm_size")
+                .max(if self.failure.says(&["no space left", "bus error"]) {
+                    Reach::Possible
+                } else {
+                    Reach::Unknown
+                }),
             self.replacement("shm_size", step),
         )
     }
@@ -237,6 +243,38 @@ impl Written<'_, '_> {
             let step = Step::update_by_hand(&self.service.name, format!("use the name {name} in place of {host}, or give {name} the alias {host} under networks"), None);
             self.difference(&format!("{key}, which gives {name} the name {host}"), line, Reach::Confirmed, self.replacement(key, step))
         })
+    }
+
+    /// A variable that the file takes from the shell of the deploy, which did not have it.
+    fn empty_variable(&self) -> Option<Difference> {
+        let is_from_shell = |line| {
+            self.file
+                .compose
+                .variables
+                .iter()
+                .any(|it| it.line == line && !it.has_default)
+        };
+        let empty = self.entry.env.iter().filter(|(key, it)| {
+            is_from_shell(it.line) && self.service.env.get(*key).is_some_and(String::is_empty)
+        });
+        // An error may call PAYMENT_API_KEY just "API key".
+        let is_named = |key: &str| {
+            let lower = key.to_ascii_lowercase();
+            let parts = Vec::from_iter(lower.split('_'));
+            self.failure.names(key)
+                || parts
+                    .windows(2)
+                    .any(|pair| self.failure.says(&[&pair.join(" ")]))
+        };
+        let (key, WithLine { line, .. }) = empty.max_by_key(|(key, _)| is_named(key))?;
+        let text = "export its variable in the shell that deploys, and deploy again. Unlike docker compose, a stack does not read .env";
+        let step = Step::update_by_hand(&self.service.name, text, None);
+        self.difference(
+            &format!("the value of {key}"),
+            *line,
+            Reach::confirmed_if(is_named(key), Reach::Unknown),
+            self.replacement(key, step),
+        )
     }
 
     /// The variables and mounts that the file has and the service lacks: it was changed by hand, or the file was never deployed.

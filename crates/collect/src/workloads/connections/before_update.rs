@@ -17,6 +17,7 @@ const RECOVERY_TIME: SignedDuration = SignedDuration::from_secs(20);
 /// More of the old output is read than of the new, so that a rare error does not look new.
 const OLD_LINES: u32 = 2000;
 const MAX_VERSIONS: usize = 3;
+const MAX_FURTHER_REPLICAS: usize = 4;
 const NEW_LINES: u32 = 200;
 const LOG_TIMEOUT: Duration = Duration::from_millis(1500);
 
@@ -98,7 +99,7 @@ pub(super) async fn find_new_failure(
     NewFailure::find(old.as_deref(), &new?)
 }
 
-/// One task of each of the last versions. A version that kept crashing never got as far as the usual errors.
+/// The replicas of the last version, and one task of each version before. A version that kept crashing never got as far as the usual errors.
 fn tasks_to_compare<'a>(present: &Task, earlier: &[&'a Task]) -> Vec<&'a Task> {
     let has_crashed = |version| {
         let own = earlier.iter().filter(|task| task.template == version);
@@ -107,10 +108,23 @@ fn tasks_to_compare<'a>(present: &Task, earlier: &[&'a Task]) -> Vec<&'a Task> {
     let is_retry = is_retry(present.template, earlier);
     let mut tasks = earlier.to_vec();
     tasks.sort_by_key(|task| Reverse((task.slot == present.slot, task.created)));
-    let mut seen = BTreeSet::from_iter(is_retry.then_some(present.template));
-    tasks.retain(|task| seen.insert(task.template) && !has_crashed(task.template));
-    tasks.truncate(MAX_VERSIONS);
-    tasks
+    tasks.retain(|task| {
+        !(is_retry && task.template == present.template || has_crashed(task.template))
+    });
+
+    let mut seen = BTreeSet::new();
+    let mut compared = tasks.clone();
+    compared.retain(|task| seen.insert(task.template));
+    compared.truncate(MAX_VERSIONS);
+
+    // The clients that make mistakes may all have gone to one replica.
+    let mut places = BTreeSet::from_iter(compared.first().map(|task| (task.slot, &task.node)));
+    let last_version = compared.first().map(|task| task.template);
+    tasks.retain(|task| {
+        Some(task.template) == last_version && places.insert((task.slot, &task.node))
+    });
+    compared.extend(tasks.into_iter().take(MAX_FURTHER_REPLICAS));
+    compared
 }
 
 /// When this version was tried. What its clients logged then is no excuse now.

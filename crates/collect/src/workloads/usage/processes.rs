@@ -56,6 +56,10 @@ pub(super) fn measure_open_files(pids: &[u32]) -> Option<Gauge> {
 /// Returns `None` if the kernel's table of descriptors is smaller than half of the limit, so that the process cannot be near it.
 fn count_open_files(pid: u32) -> Option<Gauge> {
     let limit = parse_field(&read_proc_file(pid, "limits"), "Max open files")?;
+    // A process that has fewer than its three standard streams has locked itself in, as the children of sshd do.
+    if limit < 3 {
+        return None;
+    }
     let table_size = parse_field(&read_proc_file(pid, "status"), "FDSize:")?;
     if table_size * 2 < limit {
         return None;
