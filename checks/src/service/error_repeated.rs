@@ -2,8 +2,8 @@ mod unreached;
 
 use super::cause::{self, Relayed, known_cause, remedy_for, without_time};
 use swarm_catalogue::ErrorClass;
-use swarm_facts::SignedDuration;
 use swarm_facts::connection::{Client, Failure, is_sure_error};
+use swarm_facts::{SignedDuration, TaskState, UpdateState};
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::paths::listening::sockets;
 use swarm_model::paths::{RunningWorkload, Trace, running_workloads};
@@ -316,7 +316,9 @@ fn report_unknown_error<'a>(
         .service
         .is_some_and(|it| it.was_just_updated(ctx.snapshot.taken));
     // An error that the server has sent shows a connection, and one that another replica lacks, or that is older than the task, has another cause.
-    let may_lack_connection = relayed.is_none() && !is_alone && (!is_changed || failure.is_new());
+    let serves_all = !client.requests.is_empty() && client.requests.iter().all(|it| it.failed == 0);
+    let may_lack_connection =
+        relayed.is_none() && !is_alone && !serves_all && (!is_changed || failure.is_new());
     if may_lack_connection
         && let Some((server, failure)) = find_database_missed_at_start(workload, ctx)
     {
@@ -337,7 +339,10 @@ fn report_unknown_error<'a>(
         workload.evidence(quote_repeated_lines(client)),
     );
     failure.explain(finding.severity(Severity::Info), ctx);
-    if is_sure_error(line) && ((failure.is_new() && !is_alone) || finding.twin.is_some()) {
+    if is_sure_error(line)
+        && ((failure.is_new() && !is_alone && has_settled(workload, client, ctx))
+            || finding.twin.is_some())
+    {
         finding
             .severity(Severity::Warning)
             .confidence(Confidence::Medium);
@@ -356,6 +361,26 @@ fn report_unknown_error<'a>(
             finding.severity(severity).confidence(Confidence::Medium);
         }
     }
+}
+
+/// Whether the update has ended, and the new error has outlasted the start of the task and of its servers.
+fn has_settled(workload: &RunningWorkload<'_>, client: &Client, ctx: &CheckContext<'_>) -> bool {
+    const START_TIME: SignedDuration = SignedDuration::from_secs(15);
+
+    let servers = cause::servers_of(workload, ctx)
+        .into_iter()
+        .filter_map(|server| server.service);
+    let last = client
+        .new_failure
+        .as_ref()
+        .and_then(|it| it.times.first().copied());
+    servers.chain(workload.service).all(|service| {
+        let mut running = ctx
+            .tasks_of(service)
+            .filter(|task| task.state == TaskState::Running);
+        service.update_state() != UpdateState::Updating
+            && running.all(|task| ctx.age_of(task.since) - ctx.age_of(last) >= START_TIME)
+    })
 }
 
 fn report_early_start(

@@ -298,13 +298,18 @@ impl<'a, 't> Trace<'a, 't> {
 
     /// The age of the server's newest task, in seconds. `None` for a server outside the swarm.
     pub fn server_uptime(&self) -> Option<i64> {
-        let ages = self
-            .server
-            .as_ref()?
-            .instances
-            .iter()
-            .map(|task| task.age.unwrap_or(0));
-        Some(ages.min().unwrap_or(0))
+        match &self.server {
+            Some(server) => Some(
+                server
+                    .instances
+                    .iter()
+                    .map(|task| task.age.unwrap_or(0))
+                    .min()
+                    .unwrap_or(0),
+            ),
+            // A short name that no service has is the hostname of a task, which may be new.
+            None => (!self.dependency.host.contains(['.', ':'])).then_some(0),
+        }
     }
 
     /// The other services on the networks of the client.

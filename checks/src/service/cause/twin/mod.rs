@@ -103,7 +103,8 @@ pub(super) fn phrases() -> impl Iterator<Item = &'static str> {
     shared::TAKEN
         .into_iter()
         .chain(shared::GAVE_UP)
-        .chain(replica::STANDS_BY)
+        .chain(replica::OF_DATA)
+        .chain(replica::OF_LOGIN)
         .chain(probe::OF_READING)
         .chain(probe::OF_CONNECTING)
 }

@@ -4,7 +4,7 @@ use super::super::failure::{Failure, Manner};
 use super::super::{Cause, quoted_setting, servers_of};
 use super::{Difference, Reach, Twin};
 use swarm_facts::SignedDuration;
-use swarm_facts::connection::{EditedFile, is_same_error};
+use swarm_facts::connection::{EditedFile, access, is_same_error};
 use swarm_facts::service::Service;
 use swarm_model::paths::RunningWorkload;
 use swarm_model::phrase::format_minute;
@@ -94,19 +94,23 @@ impl<'a> Failure<'a> {
         cause
     }
 
-    /// Whether the log of the version before was read, and lacks this error.
+    /// Whether the log of the version before was read and lacks this failure, and the present version has not worked first.
     pub(in crate::service) fn is_new(&self) -> bool {
-        let new = self
-            .workload
-            .log_source
-            .and_then(|(client, _)| client.new_failure.as_ref());
-        new.is_some_and(|new| {
-            !new.may_be_old
-                && self
-                    .errors
-                    .iter()
-                    .any(|error| is_same_error(error, &new.line))
-        })
+        let Some((client, _)) = self.workload.log_source else {
+            return false;
+        };
+        let has_served = client
+            .requests
+            .iter()
+            .any(|it| it.streak > 0 && it.failed > 0 && it.failed < it.total);
+        // Of the lines that one failed request leaves, the new one may be that of the access log.
+        let is_it = |line: &str| {
+            access::status(line).is_some()
+                || self.errors.iter().any(|error| is_same_error(error, line))
+        };
+        let new = client.new_failure.as_ref();
+        new.is_some_and(|new| !new.may_be_old && is_it(&new.line))
+            && (client.fails_since_start || !has_served)
     }
 
     /// Whether the error is new, or names something that the last update changed. A program that fails requests does so at once,

@@ -2,7 +2,7 @@
 
 use super::super::Failure;
 use super::pair::Pair;
-use super::{Difference, Reach, Twin, node, shared};
+use super::{Difference, Reach, Twin, node};
 use swarm_facts::connection::access::Requests;
 use swarm_facts::service::Service;
 use swarm_facts::workload::Part;
@@ -11,8 +11,38 @@ use swarm_model::{CheckContext, ServiceChange, Step, Target};
 
 /// Fewer requests to a route may all fail by chance.
 const MIN_REQUESTS: u32 = 3;
-/// Words by which a replica says that it leaves the work to another.
-pub(super) const STANDS_BY: [&str; 3] = ["standby", "leader", "follower"];
+/// Words by which an error is about what a volume holds.
+pub(super) const OF_DATA: [&str; 16] = [
+    "file",
+    "directory",
+    "folder",
+    "permission",
+    "disk",
+    "space",
+    "corrupt",
+    "corrupted",
+    "checksum",
+    "database",
+    "sqlite",
+    "sqlite3",
+    "table",
+    "column",
+    "rdb",
+    "aof",
+];
+/// Words by which an error is about a login.
+pub(super) const OF_LOGIN: [&str; 10] = [
+    "signed",
+    "logged",
+    "login",
+    "session",
+    "token",
+    "cookie",
+    "csrf",
+    "unauthorized",
+    "unauthenticated",
+    "authenticated",
+];
 
 /// What the failing replica does, and the other does not.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -114,7 +144,7 @@ impl<'a> Pair<'a> {
                     // A visitor can make a server name any path.
                     let is_named = failure.names_path(&mount.target)
                         && !(contrast == Contrast::OnlyLogs && self.has_visitors());
-                    let unnamed = if contrast == Contrast::OnlyLogs {
+                    let unnamed = if contrast == Contrast::OnlyLogs || !failure.says(&OF_DATA) {
                         Reach::Unknown
                     } else {
                         Reach::Possible
@@ -220,12 +250,7 @@ impl<'a> Pair<'a> {
             Contrast::Crashes => return None,
             Contrast::NeverServed { only_refuses } => only_refuses,
             Contrast::StoppedServing => false,
-            Contrast::OnlyLogs => {
-                was_added
-                    && !self.has_visitors()
-                    && !failure.says(&STANDS_BY)
-                    && !failure.says(&shared::TAKEN)
-            }
+            Contrast::OnlyLogs => was_added && !self.has_visitors() && failure.says(&OF_LOGIN),
         };
 
         let advice = "run one replica, in the stack file too, until the program keeps such state in a shared store or the proxy sends each client to one replica";

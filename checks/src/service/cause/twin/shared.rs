@@ -86,17 +86,20 @@ pub(super) fn difference<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> O
             })?;
             let is_named = failure.names_path(&mount.target);
             let is_taken = failure.says(&TAKEN) && !failure.says(&["address"]);
-            let reach = match (
-                is_data_in_use || (is_named && (is_taken || failure.says(&GAVE_UP))),
-                is_taken,
-            ) {
-                (true, _) => Reach::Confirmed,
-                (false, true) => Reach::Possible,
-                // Services often share a folder on purpose. Two versions of one do so only for the time of an update.
-                (false, false) if holder.is_predecessor_of(failed) && failure.known.is_none() => {
-                    Reach::Unknown
-                }
-                (false, false) => return None,
+            // A known error has a cause of its own, and a lock that is not in the volume may be one in a database.
+            let is_unknown = failure
+                .known
+                .as_ref()
+                .is_none_or(|known| known.is_general());
+            let reach = if is_data_in_use
+                || (is_unknown && is_named && (is_taken || failure.says(&GAVE_UP)))
+            {
+                Reach::Confirmed
+            } else if is_unknown && (is_taken || holder.is_predecessor_of(failed)) {
+                Reach::Unknown
+            } else {
+                // Services often share a folder on purpose.
+                return None;
             };
             Some((
                 is_named,

@@ -1,5 +1,6 @@
 //! Another service as the twin: one with the same image, or one that uses the same server.
 
+use super::super::failure::Manner;
 use super::super::{Failure, overrides, servers_of};
 use super::node::describe_differences;
 use super::{Difference, Reach, Twin};
@@ -67,7 +68,10 @@ fn of_same_image<'a>(
         // A program may well print a value of its own, such as its role. It does not print the name of what it lacks by chance.
         let reach = match (setting.new.is_null() && is_named, settings.len()) {
             (true, _) => Reach::Confirmed,
-            (false, 1) if setting.part != Part::Command => Reach::Possible,
+            // Services of one image often differ in just the variable that gives each its role.
+            (false, 1) if setting.new.is_null() && !matches!(failure.manner, Manner::Errors) => {
+                Reach::Possible
+            }
             (false, _) => Reach::Unknown,
         };
         let difference = Difference {

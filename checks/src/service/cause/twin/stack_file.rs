@@ -261,7 +261,13 @@ impl Written<'_, '_> {
         let is_named = |key: &str| {
             let lower = key.to_ascii_lowercase();
             let parts = Vec::from_iter(lower.split('_'));
+            let is_credential =
+                |part: &&&str| ["key", "token", "password", "secret"].contains(*part);
             self.failure.names(key)
+                || parts
+                    .last()
+                    .filter(is_credential)
+                    .is_some_and(|part| self.failure.says(&[part]))
                 || parts
                     .windows(2)
                     .any(|pair| self.failure.says(&[&pair.join(" ")]))
