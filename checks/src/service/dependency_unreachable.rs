@@ -117,7 +117,7 @@ fn report_unread_facts(host: &Host, out: &mut Findings<'_>) {
 }
 
 /// Returns a group of clients (one client, a stack, or all clients) and a target. Connections with the same pair share one finding.
-fn grouping_key<'a: 'c, 'c>(trace: &Trace<'a, 'c>, fault: &PathFailure<'_>) -> (&'c str, &'c str) {
+fn grouping_key<'a: 'c, 'c>(trace: &Trace<'a, 'c>, fault: &PathFailure<'a>) -> (&'c str, &'c str) {
     const ANY_CLIENT: &str = "";
 
     let client = trace.workload;
@@ -128,6 +128,8 @@ fn grouping_key<'a: 'c, 'c>(trace: &Trace<'a, 'c>, fault: &PathFailure<'_>) -> (
             Some(server),
         ) => (ANY_CLIENT, server.name),
         (_, Some(server)) => (client.name, server.name),
+        // The log has the old address, and a setting has the name.
+        (PathFailure::Gone(service, _), None) => (client.name, &service.name),
         // A name that does not exist is reported once for each stack.
         (PathFailure::NoSuchName(None), None) => {
             let stack = client.service.and_then(Service::stack);

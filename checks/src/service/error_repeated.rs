@@ -41,6 +41,9 @@ check! {
     for each Cluster: run
 }
 
+/// So many failed requests in a row are a finding of their own.
+const FAILING_STREAK: u32 = 5;
+
 /// A service and the task whose output represents it.
 type LoggingTask<'a, 'c> = (&'c RunningWorkload<'a>, &'a Client);
 
@@ -339,7 +342,13 @@ fn report_unknown_error<'a>(
         workload.evidence(quote_repeated_lines(client)),
     );
     failure.explain(finding.severity(Severity::Info), ctx);
+    // The finding about those requests has the same cause.
+    let fails_requests = client
+        .requests
+        .iter()
+        .any(|it| it.failed > 0 && it.streak >= FAILING_STREAK);
     if is_sure_error(line)
+        && !fails_requests
         && ((failure.is_new() && !is_alone && has_settled(workload, client, ctx))
             || finding.twin.is_some())
     {

@@ -7,6 +7,7 @@ use swarm_facts::{TaskState, Timestamp};
 use swarm_model::freshness;
 use swarm_model::remedies::roll_back::{describe_rollback, has_way_back};
 use swarm_model::tasks::exit_output::Explained;
+use swarm_model::tasks::last_update::main_edits;
 use swarm_model::tasks::state::Version;
 use swarm_model::tasks::task_slots::{lacks_image, never_started, nodes_of};
 use swarm_model::{
@@ -131,6 +132,13 @@ impl<'a> FailedUpdate<'a> {
             failure.explain(finding, ctx);
         }
         if finding.twin.is_none() {
+            let edits = main_edits(self.service, ctx).filter(|_| {
+                self.service.update_state() == UpdateState::Paused && self.failed_task.is_none()
+            });
+            finding.add_clauses(edits.map(|edits| Clause::Change {
+                of: name.clone(),
+                text: format!("that update {edits}"),
+            }));
             let known = failure.as_ref().and_then(|failure| failure.known.as_ref());
             // A volume that the old task holds is worth a try if the cause is unknown.
             let sharing = failure

@@ -143,3 +143,23 @@ fn a_program_whose_next_failure_is_overdue_has_recovered() {
     });
     assert_eq!(first_about_service(&diagnosis), None);
 }
+
+#[test]
+fn the_noise_of_healthy_stacks_has_no_cause() {
+    // Each of these logs something that is really wrong, although its clients are served.
+    let flawed = ["monitor_exporter", "shop_app", "upload_web"].map(Subject::workload);
+    for batch in 1..=3 {
+        let bundle = fixtures().join(format!("noisy/batch-{batch}.tar.zst"));
+        let (_, diagnosis) = offline(&[bundle], &Policy::default()).unwrap();
+        assert!(diagnosis.services.as_ref().unwrap().services.len() >= 10);
+        for finding in diagnosis.findings.iter().map(|cause| &cause.finding) {
+            let is_quiet =
+                finding.severity == Severity::Info || finding.check == "host/ipvs-missing";
+            assert!(
+                finding.twin.is_none() && (is_quiet || flawed.contains(&finding.subject)),
+                "{}",
+                finding.summary
+            );
+        }
+    }
+}
