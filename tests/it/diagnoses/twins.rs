@@ -54,7 +54,7 @@ fn the_one_difference_is_the_cause_and_its_remedy_is_the_smallest_step() {
     for (name, cause, command, avoided) in [
         (
             "login-in-memory",
-            "the scaling has added on node2",
+            "the scaling has added on node1",
             "docker service scale ledger_app=1",
             "rollback",
         ),

@@ -14,6 +14,7 @@ mod connection;
 mod deployment;
 mod entrance;
 mod explanation;
+mod narrow;
 mod node;
 mod question;
 mod request;

@@ -353,9 +353,19 @@ fn from_containers<'a>(
         (has_only_output, is_quiet)
     });
 
+    let inside = BTreeSet::from_iter(
+        workloads
+            .iter()
+            .filter_map(|it| Some(&it.container?.0.container)),
+    );
+    let is_seen_inside = |it: &RunningWorkload<'a>| {
+        it.log_source
+            .is_some_and(|(client, _)| inside.contains(&client.container))
+    };
+
     // Keep every container that was examined from inside. Keep one that is known only by its output if it is the workload's first,
-    // or the first that keeps failing.
-    let (mut names, mut failing) = (BTreeSet::new(), BTreeSet::new());
+    // the first that keeps failing, or the first whose output could not be read.
+    let [mut names, mut failing, mut unread] = [const { BTreeSet::new() }; 3];
     workloads.retain(|workload| {
         let is_first = names.insert(workload.name);
         let keeps_failing = workload.log_source.is_some_and(|(client, _)| {
@@ -366,7 +376,13 @@ fn from_containers<'a>(
             !client.repeated.is_empty() || failures.any(|it| it.goes_on(ctx.snapshot.taken))
         });
         let is_first_failing = keeps_failing && !workload.exits && failing.insert(workload.name);
-        is_first || is_first_failing || workload.container.is_some()
+        let why_unread = workload
+            .log_source
+            .and_then(|(client, _)| client.unread_output.as_ref());
+        let is_first_unread = why_unread.is_some_and(GapReason::is_inconclusive)
+            && !is_seen_inside(workload)
+            && unread.insert(workload.name);
+        is_first || is_first_failing || is_first_unread || workload.container.is_some()
     });
     workloads
 }

@@ -132,34 +132,38 @@ impl<'a> Pair<'a> {
             remedy,
         };
 
+        let has_same_image = self.has_same_image();
+        let is_about_data = failure.says(&OF_DATA);
         let mounts = failure
             .workload
             .service
             .iter()
             .flat_map(|service| &service.mounts);
-        let mut all = Vec::from_iter(
-            mounts
-                .filter(|mount| LocalData::behind(mount).is_some())
-                .map(|mount| {
-                    // A visitor can make a server name any path.
-                    let is_named = failure.names_path(&mount.target)
-                        && !(contrast == Contrast::OnlyLogs && self.has_visitors());
-                    let unnamed = if contrast == Contrast::OnlyLogs || !failure.says(&OF_DATA) {
-                        Reach::Unknown
-                    } else {
-                        Reach::Possible
-                    };
-                    let source = &mount.source;
-                    difference(
-                        Reach::confirmed_if(is_named, unnamed),
-                        &format!("its own copy of {source}"),
-                        Some(remedy!("service/match-data", bad, name, source, good)),
-                    )
-                }),
-        );
+        let copies = mounts
+            .filter(|mount| LocalData::behind(mount).is_some())
+            .map(|mount| {
+                // A visitor can make a server name any path.
+                let is_named = failure.names_path(&mount.target)
+                    && !(contrast == Contrast::OnlyLogs && self.has_visitors());
+                let unnamed = match contrast {
+                    Contrast::StoppedServing if is_about_data => Reach::Possible,
+                    _ => contrast.reach_from_start(),
+                };
+                // Nobody has compared the contents, so the copy is the cause only if the error leads there and the image cannot be.
+                let is_shown = is_named || (is_about_data && has_same_image == Some(true));
+                let source = &mount.source;
+                let remedy =
+                    is_shown.then(|| remedy!("service/match-data", bad, name, source, good));
+                difference(
+                    Reach::confirmed_if(is_named, unnamed),
+                    &format!("its own copy of {source}"),
+                    remedy,
+                )
+            });
+        let mut all = Vec::from_iter(copies);
 
         // Two builds of one source have different IDs too.
-        all.extend(match self.has_same_image() {
+        let image = match has_same_image {
             Some(true) => None,
             Some(false) => Some(difference(
                 contrast.reach_from_start(),
@@ -171,7 +175,13 @@ impl<'a> Pair<'a> {
                 "its own copy of the image, whose tag may be another build there",
                 None,
             )),
-        });
+        };
+        let position = if has_same_image == Some(false) && !is_about_data {
+            0
+        } else {
+            all.len()
+        };
+        all.splice(position..position, image);
 
         let settings = node::differences(bad, good, ctx);
         if !settings.is_empty() {

@@ -38,7 +38,7 @@ const MAX_CONFIGS: usize = 8;
 /// How many of a failed task's last errors are used. The very last may only say that the program gives up, and not why.
 const MAX_LAST_ERRORS: usize = 3;
 
-/// If a node takes longer, the output of its task is unknown.
+/// If a node takes longer, the output of its task is unknown. A longer `--timeout` raises this.
 const LOG_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// A task that has run for this long says more about its service than the task that failed before it.
@@ -334,7 +334,7 @@ async fn read_output(
         .timed_task_log(
             task.id.as_str(),
             LAST_LINES,
-            session.detail_timeout(LOG_TIMEOUT),
+            session.detail_timeout(LOG_TIMEOUT.max(session.options.request_deadline * 3 / 4)),
         )
         .await
 }

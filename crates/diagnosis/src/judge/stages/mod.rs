@@ -10,7 +10,7 @@
 //! | [`rank`] | which count for the question, and which follow from others |
 //! | [`advise`] | how the remedies of the root causes apply to this swarm |
 //! | [`present`] | what a report shows, without secrets, and which further looks the run wants |
-//! | [`answer`] | for a question of `why` only: what is left of the diagnosis beside its hops |
+//! | [`answer`] | for a question only: what is left of the diagnosis |
 
 mod advise;
 mod answer;

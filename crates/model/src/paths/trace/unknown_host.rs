@@ -48,6 +48,22 @@ impl<'a> Trace<'a, '_> {
             return false;
         };
 
+        // The members of a cluster call each other by hostnames such as `db{{.Task.Slot}}`, and miss one while it restarts.
+        let mut templates = ctx
+            .known_services()
+            .iter()
+            .filter_map(|it| it.hostname.as_ref()?.split_once("{{.Task.Slot}}"));
+        if templates.any(|(start, _)| {
+            !start.is_empty()
+                && self
+                    .dependency
+                    .host
+                    .strip_prefix(start)
+                    .is_some_and(|rest| rest.starts_with(char::is_numeric))
+        }) {
+            return false;
+        }
+
         let is_lookup_error_logged = !self.is_address()
             && self
                 .failure()

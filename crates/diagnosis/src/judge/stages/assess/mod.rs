@@ -1,4 +1,4 @@
-//! Decides which findings stand, and how severe they are. No later stage changes a severity.
+//! Decides which findings stand, and how severe they are. Only the answer to a question may raise a severity later.
 
 mod broken_vitals;
 mod by_vitals;
