@@ -2,6 +2,7 @@
 
 use super::super::cause::{Failure, without_time};
 use std::collections::BTreeSet;
+use swarm_facts::connection::Failure as Logged;
 use swarm_model::paths::{RunningWorkload, Trace};
 use swarm_model::{CheckContext, Clause, Confidence, Findings, Look, Severity, Subject, Twin};
 
@@ -21,8 +22,14 @@ pub(super) fn report<'a>(
         else {
             continue;
         };
-        // The lines have to outlive the workload's own copy of them.
         for dependency in &client.dependencies {
+            let Some(Logged { line, .. }) = dependency
+                .failure
+                .as_ref()
+                .filter(|it| dependency.is_configured() && it.goes_on(ctx.snapshot.taken))
+            else {
+                continue;
+            };
             let trace = Trace::of(workload, dependency, ctx);
             let Some(logged) = trace
                 .unexplained_failure(ctx)
@@ -30,10 +37,6 @@ pub(super) fn report<'a>(
             else {
                 continue;
             };
-            let line = dependency
-                .failure
-                .as_ref()
-                .map_or("", |it| it.line.as_str());
             let name = workload.name;
             let evidence = format!(
                 "{}, {} times up to now: {line}",

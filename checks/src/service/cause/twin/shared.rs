@@ -55,11 +55,13 @@ pub(super) fn difference<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> O
         })
     };
 
-    let is_on_host = service
-        .networks
-        .iter()
-        .any(|id| network_name(id, ctx) == "host");
-    if is_on_host && failure.says(&["address already in use", "eaddrinuse"]) {
+    let is_on_host = || {
+        service
+            .networks
+            .iter()
+            .any(|id| network_name(id, ctx) == "host")
+    };
+    if failure.says(&["address already in use", "eaddrinuse"]) && is_on_host() {
         let holder = holder_among(&|other| other.id == service.id)?;
         return Some(holder.holding(
             "the port on the node's own network",
