@@ -35,7 +35,7 @@ check! {
     /// Source: the messages of each program.
     "service/error-repeated": Warning, "a running task writes the same known error again and again";
     healthy "no examined task keeps writing a known error";
-    needs Connections, Containers, TaskNetns, Services, Tasks, Nodes, Networks, Apps, DaemonJson;
+    needs Connections, Containers, TaskNetns, Services, Tasks, Nodes, Networks, Apps, DaemonJson, Interfaces;
     shows Working;
     it measures;
     for each Cluster: run

@@ -23,7 +23,7 @@ check! {
     /// Source: Docker docs, "Run multiple processes in a container"; the messages of each program.
     "service/not-listening": Error, "the program of a running task has stopped with an error before it opened its port";
     healthy "no examined task has stopped with an error before it opened its port";
-    needs Connections, Services, Nodes, Apps, EngineLog, DaemonJson;
+    needs Connections, Services, Nodes, Apps, EngineLog, DaemonJson, Tasks;
     shows Listening;
     it measures;
     for each Cluster: run

@@ -28,7 +28,7 @@ check! {
     /// Source: the manuals of those proxies on their access logs.
     "service/requests-failing": Error, "most recent requests on a route fail";
     healthy "no access log that was read shows a failing route";
-    needs Connections, Services, Nodes, Containers, TaskNetns, Apps;
+    needs Connections, Services, Nodes, Containers, TaskNetns, Apps, Tasks;
     shows Serving;
     it measures;
     for each Cluster: run
