@@ -15,6 +15,8 @@ on node1 --name near -e 'CACHE_PASSWORD=Made-tulip-2020!' -e API_TOKEN=plaintuli
     --secret usual --secret source=moved,target=/etc/moved lab/busybox:1 sh -c \
     'while sleep 1; do u=${URL%@*}; echo "ERROR near rejects $CACHE_PASSWORD $API_TOKEN ${u##*:}" $(cat /run/secrets/usual /etc/moved) 7f3a9c1e5b$(echo pilut | rev)2d8e4a; done'
 on node2 --name far -e 'DB_PASSWORD=far tulip words' lab/busybox:1 sh -c 'while sleep 1; do echo "ERROR far rejects $DB_PASSWORD"; done'
+# An unknown error that a service has logged from its start is reported only after an update.
+for name in near far; do docker service update -d --label-add release=2 $name; done
 on node1 --name sick -e DB_PASSWORD=sicktulip --secret usual --health-interval 1s --health-retries 9999 \
     --health-cmd 'echo "sick rejects $DB_PASSWORD $(cat /run/secrets/usual)"; exit 1' lab/busybox:1 sleep 100000
 ends='--restart-delay 1s --restart-max-attempts 2'
