@@ -6,10 +6,8 @@ use swarm_facts::service::{Changed, RestartCondition, Service, Task};
 use swarm_facts::{NodeName, SignedDuration, Sourced, TaskState};
 use swarm_model::phrase::{join_names, times};
 use swarm_model::remedies::restart_policy::without_limit;
-use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::ending::{EndedBy, ended_by};
 use swarm_model::tasks::exit_output::{failed_health_check, is_killed};
-use swarm_model::tasks::last_update::Predecessor;
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, wanted_slots};
 use swarm_model::tasks::{Purpose, exit_output, purpose};
@@ -157,11 +155,7 @@ impl<'a> CrashLoop<'a> {
         self.add_cause(finding, ctx);
 
         // The program worked until its health check was changed, so its dependencies are not to blame.
-        let began_with_update =
-            Predecessor::of(self.service, ctx).is_some_and(|update| update.has_worked);
-        if failed_health_check(self.last)
-            && began_with_update
-            && self.service.changed == [Changed::HealthCheck]
+        if failed_health_check(self.last) && self.failure.differs_only_in(Changed::HealthCheck, ctx)
         {
             finding.links.shows = &[Condition::Healthy];
         }
@@ -313,10 +307,6 @@ impl<'a> CrashLoop<'a> {
             });
             finding.remedy = finding.remedy.take().map(|remedy| remedy.then(start));
         }
-        finding.remedy = finding
-            .remedy
-            .take()
-            .map(|remedy| or_roll_back(remedy, service, ctx));
     }
 }
 

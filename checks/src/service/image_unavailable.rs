@@ -166,8 +166,7 @@ impl<'a> PullFailure<'a> {
     /// The image before the last update, if that was a different one.
     fn replaced_image(&self) -> Option<&str> {
         self.service
-            .previous_image
-            .as_deref()
+            .replaced_image()
             .filter(|old| *old != self.image)
     }
 

@@ -1,7 +1,6 @@
 use super::cause::Failure;
 use swarm_facts::connection::Client;
 use swarm_model::paths::{RunningWorkload, running_workloads};
-use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::task_slots::seconds_since;
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Subject, Target};
 
@@ -87,9 +86,7 @@ fn report_halted_program<'a>(
     failure.explain(finding, ctx);
 
     let restart = step!("service/start-halted", Target::AnyManager, service = name);
-    if let Some(service) = service
-        && let Some(correction) = finding.remedy.take()
-    {
-        finding.remedy(or_roll_back(correction.then([restart]), service, ctx));
+    if service.is_some() {
+        finding.remedy = finding.remedy.take().map(|it| it.then([restart]));
     }
 }

@@ -8,7 +8,6 @@ use swarm_facts::{Gap, GapReason};
 use swarm_model::conditions::State;
 use swarm_model::links::detour::Detour;
 use swarm_model::paths::{RunningWorkload, running_workloads};
-use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::requests::{Outcome, UrlProbes, describe_exchange, unsent_requests, visits};
 use swarm_model::vitals::{Component, Health, fails_while_starting};
 use swarm_model::{
@@ -187,17 +186,14 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
             .chain(self.proxy())
             .filter_map(|workload| workload.service)
             .max_by_key(|service| service.updated);
-        let lead = Cause {
-            clauses: Vec::new(),
-            remedy: remedy!(
-                "paths/end-redirect-loop",
-                Target::AnyManager,
-                host = visit.host()
-            ),
-            is_reason: true,
-            twin: None,
-        };
-        let lead = lead.mentioning_update(last_updated, self.ctx);
+        let remedy = remedy!(
+            "paths/end-redirect-loop",
+            Target::AnyManager,
+            host = visit.host()
+        );
+        let lead = Cause::reason([], remedy)
+            .placed_in(last_updated, [])
+            .beside_predecessor(self.ctx);
 
         let summary = format!(
             "{} is redirected in a circle",
@@ -260,10 +256,11 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
 
     fn report_bad_certificate(&self, flaw: &str, out: &mut Findings<'_>) {
         let name = self.certificate_server();
-        let mut remedy = remedy!("paths/replace-certificate", Target::AnyManager, name);
-        if let Some(service) = self.workload(&name).and_then(|workload| workload.service) {
-            remedy = or_roll_back(remedy, service, self.ctx);
-        }
+        let remedy = remedy!("paths/replace-certificate", Target::AnyManager, name);
+        let service = self.workload(&name).and_then(|workload| workload.service);
+        let Cause { remedy, .. } = Cause::reason([], remedy)
+            .placed_in(service, [])
+            .beside_predecessor(self.ctx);
 
         // The user knows the site if the URL was on the command line.
         let site = if self.visit.sent.is_typed {

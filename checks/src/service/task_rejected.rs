@@ -7,7 +7,6 @@ use swarm_catalogue::{ErrorClass, ErrorMatch, ErrorSource, When, has_error};
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{NodeName, Sourced, TaskState};
 use swarm_model::phrase::{because, join_names};
-use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::task_slots::{is_superseded, lacks_image, nodes_of, wanted_slots};
 use swarm_model::{
     CheckContext, CheckResult, Evidence, ExplanationDepth, Findings, Remedy, Subject, Target,
@@ -269,10 +268,11 @@ fn report<'a>(
         Some(holder) => finding
             .with(holder.evidence())
             .remedy(holder.remedy(service)),
-        None => finding.remedy(or_roll_back(
-            remedy_for_failure(failure, service, &nodes, twin_nodes.first()),
+        None => finding.remedy(remedy_for_failure(
+            failure,
             service,
-            ctx,
+            &nodes,
+            twin_nodes.first(),
         )),
     };
     add_stuck_task(finding, service, refused, tasks, ctx);

@@ -14,6 +14,7 @@ use swarm_diagnosis::judge::Diagnosis;
 use swarm_facts::inventory::MountKind;
 use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_facts::swarm::LocalState;
+use swarm_facts::workload::{Part, differences};
 use swarm_facts::{Host, NodeName, Snapshot, TaskState, Timestamp, UpdateState};
 use swarm_forecast::{Forecast, Impact, LossKind, Pin};
 use swarm_model::tasks::local_data::{LocalData, data_holders};
@@ -253,9 +254,8 @@ impl StateBeforeFix {
         after: &Snapshot,
     ) -> Option<String> {
         let name = &old.name;
-        let has_same_image_name = find_service(name, after)?.image == old.image;
         let has_digest = old.image.contains('@');
-        if !has_same_image_name
+        if old.differs_in(Part::Image, find_service(name, after)?)
             || has_digest
             || self.has_accepted(name, &STAYS_DOWN)
             || self.is_deployed_by_others(name, after)
@@ -445,11 +445,8 @@ impl StateBeforeFix {
         match (find_service(name, before), find_service(name, after)) {
             (Some(old), Some(new)) => {
                 old.update_state() == UpdateState::Updating
-                    || old.template != new.template
                     || old.update != new.update
-                    || old.labels != new.labels
-                    || old.wanted_ports != new.wanted_ports
-                    || old.replicas != new.replicas
+                    || !differences(&old.workload, &new.workload).is_empty()
             }
             // The service was created or removed.
             (Some(_), None) | (None, Some(_)) => true,

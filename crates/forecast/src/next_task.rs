@@ -6,6 +6,7 @@ use std::path::Path;
 use swarm_facts::container::{Attachment, Container};
 use swarm_facts::inventory::{DataMount, ImageState, MountKind, TaskContainer};
 use swarm_facts::service::{Service, Task};
+use swarm_facts::workload::Part;
 use swarm_facts::{Host, TaskState, UpdateState};
 use swarm_model::networks::gateway_bridge::GATEWAY;
 
@@ -250,9 +251,9 @@ fn describe_change_since_start(
         ));
     }
 
-    let gets_other_image =
-        before.map(|service| &service.image) != after.map(|service| &service.image);
-    if gets_other_image {
+    if let Some((before, after)) = before.zip(after)
+        && before.differs_in(Part::Image, after)
+    {
         return None;
     }
     match container.image {

@@ -129,6 +129,7 @@ fn apply_change(change: &ServiceChange, service: &mut Service) {
         ServiceChange::Replicas(count) => service.replicas = Some(*count),
         ServiceChange::Image(image) => {
             service.image.clone_from(image);
+            service.workload.set_image(image);
             // The platforms of the new image are unknown, which an empty list stands for.
             service.placement.platforms.clear();
         }

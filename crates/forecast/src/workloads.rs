@@ -7,6 +7,7 @@ use super::simulated_state::StopReason;
 use super::{Forecast, Impact, Loss, LossKind, MissingFacts, Rescheduling, SimulatedState, Site};
 use swarm_facts::TaskState;
 use swarm_facts::service::{Mount, RestartCondition, Service, name_and_tag};
+use swarm_facts::workload::Part;
 use swarm_model::ServiceChange;
 use swarm_model::phrase::join_names;
 use swarm_model::service_change::update_command;
@@ -100,7 +101,7 @@ fn other_image(impact: &Impact, simulated: &SimulatedState<'_>) -> Option<Loss> 
 
     let present = simulated.present_service(&loss.object);
     let keeps_tag =
-        present.is_none_or(|present| simulated.service_after(present).image == present.image);
+        present.is_none_or(|it| !it.differs_in(Part::Image, simulated.service_after(it)));
     keeps_tag.then_some(loss)
 }
 

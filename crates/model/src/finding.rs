@@ -102,8 +102,6 @@ pub struct Finding {
     pub hops: Vec<String>,
     /// What `explain` prints after the check's title when it was given a single log line, in place of a summary that counts lines.
     pub gist: Option<String>,
-    /// The service whose last update the remedy describes.
-    pub named_update: Option<String>,
     /// Below [`ExplanationDepth::Setting`], the diagnosis looks further for the cause.
     pub depth: ExplanationDepth,
     /// A guess at the cause. It is added to the summary if no other finding turns out to be the cause.
@@ -114,7 +112,7 @@ pub struct Finding {
     /// Whether the cause of the subject's failure was searched for.
     #[doc(hidden)]
     pub is_searched: bool,
-    /// The twin that has shown the cause. An update is in [`Self::named_update`] instead.
+    /// The twin that has shown the cause.
     #[doc(hidden)]
     pub twin: Option<Twin>,
 

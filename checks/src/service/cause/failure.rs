@@ -11,13 +11,11 @@ use swarm_facts::connection::Client;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{NodeName, Sourced, TaskState};
 use swarm_model::paths::RunningWorkload;
-use swarm_model::remedies::roll_back::roll_back;
 use swarm_model::tasks::exit_output::{
     Explained, exit_output, explain_last_lines, failed_health_check, find_exited_container,
     is_error, is_killed, last_error, last_lines,
 };
 use swarm_model::tasks::health_output::{self, HealthOutput, health_output};
-use swarm_model::tasks::last_update::Predecessor;
 use swarm_model::tasks::task_slots::{never_started, nodes_of};
 use swarm_model::vitals::Health;
 use swarm_model::{
@@ -139,7 +137,7 @@ impl<'a> Failure<'a> {
         if let Some(advice) = failure.advice_for_file(service, last) {
             failure.advice = advice;
             failure.has_place = true;
-        } else if let Some(advice) = failure.advice_for_exit(service, last, ctx) {
+        } else if let Some(advice) = failure.advice_for_exit(service, ctx) {
             failure.advice = advice;
         }
         Some(failure)
@@ -430,32 +428,19 @@ impl<'a> Failure<'a> {
         correct_file(&exited.lines, service, &Target::manager(self.node.clone()))
     }
 
-    fn advice_for_exit(
-        &self,
-        service: &Service,
-        task: &Task,
-        ctx: &CheckContext<'_>,
-    ) -> Option<Remedy> {
+    fn advice_for_exit(&self, service: &Service, ctx: &CheckContext<'_>) -> Option<Remedy> {
         let name = &service.name;
         let node = Target::manager(self.node.clone());
         if let (None, Some(cause)) = (&self.known, self.health_cause()) {
             return Some(cause.remedy(name, &service.health_test));
         }
 
-        match &self.known {
-            Some(known) => Some(known.remedy(
-                format!("Stop {name} from crashing"),
-                name,
-                Some(service),
-                node,
-                ctx,
-            )),
-            None => {
-                let update = Predecessor::of(service, ctx)?;
-                (!is_killed(task) && (update.has_worked || update.is_paused))
-                    .then(|| roll_back(service))
-            }
-        }
+        let title = format!("Stop {name} from crashing");
+        Some(
+            self.known
+                .as_ref()?
+                .remedy(title, name, Some(service), node, ctx),
+        )
     }
 }
 

@@ -138,14 +138,14 @@ fn find_cause_at_server(
     // The node was examined, so a task without a network namespace no longer has a running container.
     let has_stopped = task.netns.is_none();
     let is_stopped_as_unhealthy = has_stopped && host.containers.items().iter().any(is_unhealthy);
-    is_stopped_as_unhealthy.then(|| Cause {
-        clauses: vec![Clause::Because(format!(
-            "the task of {server} on {} has failed its health check",
-            host.name
-        ))],
-        remedy: remedy!("paths/ask-about-server", Target::AnyManager, server),
-        is_reason: true,
-        twin: None,
+    is_stopped_as_unhealthy.then(|| {
+        Cause::reason(
+            [Clause::Because(format!(
+                "the task of {server} on {} has failed its health check",
+                host.name
+            ))],
+            remedy!("paths/ask-about-server", Target::AnyManager, server),
+        )
     })
 }
 
@@ -212,40 +212,34 @@ pub fn explain_loss(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Cause {
     if let Some(Removable { obstacle, command }) = find_removable_obstacle(loss) {
         let remedy = remedy!("paths/remove-obstacle", host, place)
             .with_commands([format!("{nsenter_prefix}{command}")]);
-        return Cause {
-            clauses: vec![Clause::Also(format!(
+        return Cause::reason(
+            [Clause::Also(format!(
                 "packets end in {place}, at {obstacle}"
             ))],
             remedy,
-            is_reason: true,
-            twin: None,
-        };
+        );
     }
 
     if let (Some(Obstacle::IgnoresArp), Namespace::Task { service, .. }) =
         (&loss.obstacle, &loss.end)
     {
-        return Cause {
-            clauses: vec![Clause::Also(format!(
+        return Cause::reason(
+            [Clause::Also(format!(
                 "{place} receives ARP requests and does not answer them"
             ))],
-            remedy: remedy!("paths/answer-arp", Target::AnyManager, service),
-            is_reason: true,
-            twin: None,
-        };
+            remedy!("paths/answer-arp", Target::AnyManager, service),
+        );
     }
 
-    Cause {
-        clauses: vec![Clause::Also(describe_last_sighting(loss, &place, ctx))],
-        remedy: remedy!(
+    Cause::hint(
+        [Clause::Also(describe_last_sighting(loss, &place, ctx))],
+        remedy!(
             "paths/examine-namespace",
             host,
             place,
             shell_enter = nsenter_prefix
         ),
-        is_reason: false,
-        twin: None,
-    }
+    )
 }
 
 fn describe_last_sighting(loss: &Loss, place: &str, ctx: &CheckContext<'_>) -> String {
@@ -414,18 +408,18 @@ pub fn find_diverting_rule(host: &Host, published: SocketAddr) -> Option<Cause> 
     // Docker's rules are in chains such as `DOCKER-INGRESS` with iptables, and in tables such as `docker-bridges` with nftables.
     let hides_docker_rule =
         next_match.chain.name.starts_with("DOCKER") || next_match.table.name.starts_with("docker");
-    hides_docker_rule.then(|| Cause {
-        clauses: vec![Clause::Quote {
-            source: format!(
-                "on {} a NAT rule takes port {} before Docker's own",
-                host.name,
-                published.port()
-            ),
-            line: render_rule(&first_match),
-        }],
-        remedy: remedy!("paths/remove-obstacle", host, place = host.name)
-            .with_commands([removal_command(&first_match, rules)]),
-        is_reason: true,
-        twin: None,
+    hides_docker_rule.then(|| {
+        Cause::reason(
+            [Clause::Quote {
+                source: format!(
+                    "on {} a NAT rule takes port {} before Docker's own",
+                    host.name,
+                    published.port()
+                ),
+                line: render_rule(&first_match),
+            }],
+            remedy!("paths/remove-obstacle", host, place = host.name)
+                .with_commands([removal_command(&first_match, rules)]),
+        )
     })
 }

@@ -29,6 +29,7 @@ pub(super) use quoted_setting::port_setting;
 pub(super) use relayed::Relayed;
 pub use remaining::with_cause;
 pub use route::{explain_missing_route, scaled_down};
+pub(super) use twin::Setting;
 pub use twin::find_leads;
 
 use std::collections::BTreeSet;
@@ -46,6 +47,7 @@ const EXPLAINERS: &[Explainer] = &[
     limits::explain,
     overload::explain,
     twin::explain_by_task,
+    twin::explain_by_edit,
     settings::explain,
     settings::explain_by_server,
     twin::explain,
@@ -81,8 +83,9 @@ pub struct Cause {
     pub remedy: Remedy,
     /// Whether it is more than a hint.
     pub is_reason: bool,
-    /// The twin that has shown it, unless that is the predecessor.
-    pub twin: Option<Twin>,
+    /// The twin that has shown it.
+    twin: Option<Twin>,
+    place: Option<twin::Place>,
 }
 
 impl Cause {
@@ -92,6 +95,7 @@ impl Cause {
             remedy,
             is_reason: true,
             twin: None,
+            place: None,
         }
     }
 
@@ -126,12 +130,11 @@ impl Cause {
 }
 
 impl<'a> Failure<'a> {
-    /// Without an explainer that fits, the cause is what the error means, and the last change.
+    /// Without an explainer that fits, the cause is what the error means.
     pub(in crate::service) fn find_cause(&self, ctx: &CheckContext<'a>) -> Cause {
         let explained = EXPLAINERS.iter().find_map(|explain| explain(self, ctx));
-        explained.unwrap_or_else(|| {
-            self.with_last_change(Cause::hint(self.observed(), self.advice.clone()), ctx)
-        })
+        let cause = explained.unwrap_or_else(|| Cause::hint(self.observed(), self.advice.clone()));
+        self.beside_predecessor(cause, ctx)
     }
 
     /// Adds the cause to a finding whose headline is the symptom.
@@ -143,7 +146,7 @@ impl<'a> Failure<'a> {
 
     /// Whether the specifications confirm what the program wrote, so that its next task will fail in the same way.
     pub(super) fn has_wrong_setting(&self, ctx: &CheckContext<'a>) -> bool {
-        settings::explain(self, ctx).is_some()
+        settings::explain(self, ctx).is_some() || twin::explain_by_edit(self, ctx).is_some()
     }
 }
 

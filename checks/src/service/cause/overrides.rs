@@ -138,17 +138,14 @@ pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Opti
         // The task still runs, so only its own output shows a failure, and the user has to agree to the change.
         None => reset.on_claim(),
     };
-    Some(failure.with_last_change(
-        Cause::reason(failure.observed_and(Clause::Also(text)), remedy),
-        ctx,
+    Some(Cause::reason(
+        failure.observed_and(Clause::Also(text)),
+        remedy,
     ))
 }
 
 /// Blames the service's own command or entrypoint if it ends without an error, or if the error is about it.
-pub(super) fn explain_by_command<'a>(
-    failure: &Failure<'a>,
-    ctx: &CheckContext<'a>,
-) -> Option<Cause> {
+pub(super) fn explain_by_command<'a>(failure: &Failure<'a>, _: &CheckContext<'a>) -> Option<Cause> {
     let service = failure.workload.service?;
     let task = failure.ended()?;
     // What the API calls `Command` is `entrypoint` in a stack file, and its `Args` are `command` there.
@@ -186,7 +183,7 @@ pub(super) fn explain_by_command<'a>(
         failure.advice.clone()
     };
     let clauses = failure.observed_and(Clause::Also(format!("its {key} is `{line}`")));
-    Some(failure.with_last_change(Cause::reason(clauses, remedy), ctx))
+    Some(Cause::reason(clauses, remedy))
 }
 
 /// Whether a shell did not find the program, or was started with `-c` and no script.

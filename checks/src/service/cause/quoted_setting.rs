@@ -1,25 +1,22 @@
 //! Finds the setting whose value an error quotes. A program can log anything, so no text from the error goes into a command.
 
 use super::failure::Manner;
-use super::{Cause, Failure};
+use super::{Cause, Failure, Setting};
 use std::path::Path;
 use swarm_facts::connection::{FileLine, ServerSetting, quoted_words};
-use swarm_facts::service::{Changed, Service};
+use swarm_facts::service::Service;
 use swarm_model::paths::RunningWorkload;
-use swarm_model::tasks::last_update::changed_files;
 use swarm_model::{CheckContext, Clause, ExplanationDepth, Target};
 
 /// A shorter word may be in an error by chance.
 const MIN_WORD_LENGTH: usize = 5;
-/// The same holds for a shorter name of a variable or file.
-const MIN_NAME_LENGTH: usize = 4;
 
 /// A setting that may cause an error.
 pub(super) struct Suspect {
     /// The service that has the setting.
     owner: String,
     /// The variable, the mount or the file.
-    name: String,
+    pub(super) name: String,
     /// A phrase that links the setting to the error.
     text: String,
 }
@@ -60,13 +57,9 @@ pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Opti
         cause.clauses.push(Clause::Aside(suspect.text));
     }
 
-    // If the setting belongs to a server, that server's update is the one to name.
-    Some(match ctx.resolve_service(&suspect.owner) {
-        Some(server) if server.name != workload.name => {
-            cause.with_update(Some(server), was_edited(error, None, server, ctx), ctx)
-        }
-        _ => failure.with_last_change(cause, ctx),
-    })
+    let server = ctx.resolve_service(&suspect.owner);
+    let server = server.filter(|server| server.name != workload.name);
+    Some(cause.placed_in(server, [Setting::InError((*error).into())]))
 }
 
 /// Names the variable whose value is one of the ports that a server listens on.
@@ -233,29 +226,6 @@ fn find_in_mounts(path: &str, service: &Service) -> Option<Suspect> {
         &mount.target,
         format!("{} is mounted at {}", mount.source, mount.target),
     ))
-}
-
-/// Whether the last update changed something that the error names.
-pub(super) fn was_edited(
-    error: &str,
-    suspect: Option<&Suspect>,
-    service: &Service,
-    ctx: &CheckContext<'_>,
-) -> bool {
-    let is_setting_named = service.changed.iter().any(|changed| match changed {
-        Changed::Variable(name) | Changed::File(name) => {
-            let is_in_error = name.len() >= MIN_NAME_LENGTH && error.contains(name);
-            is_in_error || suspect.is_some_and(|suspect| suspect.name == *name)
-        }
-        _ => false,
-    });
-
-    let mut edited_lines =
-        changed_files(service, ctx).flat_map(|file| file.removed.iter().chain(&file.added));
-    is_setting_named
-        || quoted_words(error)
-            .first()
-            .is_some_and(|word| edited_lines.any(|line| line.contains(word)))
 }
 
 fn describe_file_line(file_line: &FileLine, error: &str) -> String {

@@ -1,9 +1,9 @@
-//! A client may only be passing on an error of its server. This module finds that server, and what last changed there.
+//! A client may only be passing on an error of its server. This module finds that server.
 
-use super::{Cause, Failure, servers_of};
+use super::{Cause, Failure, Setting, servers_of};
 use swarm_catalogue::{ErrorClass, ErrorSource};
 use swarm_facts::connection::{Client, DATABASE_PORTS};
-use swarm_facts::service::{Changed, Mount, Service, base_name};
+use swarm_facts::service::{Mount, Service, base_name};
 use swarm_facts::volume::Volume;
 use swarm_facts::{NodeName, SignedDuration};
 use swarm_model::apps::workload::is_stateful;
@@ -18,7 +18,7 @@ const SAME_DEPLOYMENT: SignedDuration = SignedDuration::from_secs(5);
 /// How long a volume counts as new.
 const MAX_NEW_VOLUME_AGE: SignedDuration = SignedDuration::from_hours(24);
 
-/// Names the server that the error of a running program comes from, unless the program's own update explains it.
+/// Names the server that the error of a running program comes from.
 pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Cause> {
     if failure.ended().is_some() {
         return None;
@@ -26,16 +26,8 @@ pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Opti
     let workload = &failure.workload;
     let relayed = Relayed::find(failure.errors.first()?, workload, ctx)?;
 
-    let mut cause = Cause::hint(failure.observed(), failure.advice.clone());
-    // If both the client and the server were updated, the later update is the suspect.
-    if !relayed.is_to_blame(workload, &failure.advice, ctx) {
-        cause = failure.with_last_change(cause, ctx);
-    }
-    Some(if cause.is_reason {
-        cause
-    } else {
-        relayed.add_to(cause, ctx)
-    })
+    let cause = Cause::hint(failure.observed(), failure.advice.clone());
+    Some(relayed.add_to(cause, ctx))
 }
 
 /// The server from which an error comes.
@@ -106,10 +98,11 @@ impl<'a> Relayed<'a> {
         advice: &Remedy,
         ctx: &CheckContext<'a>,
     ) -> bool {
-        self.is_newer_than(client) && self.add_to(Cause::hint([], advice.clone()), ctx).is_reason
+        let cause = self.add_to(Cause::hint([], advice.clone()), ctx);
+        self.is_newer_than(client) && cause.beside_predecessor(ctx).is_reason
     }
 
-    /// Names the server and its last change.
+    /// Names the server, and places the fault there.
     fn add_to(&self, mut lead: Cause, ctx: &CheckContext<'a>) -> Cause {
         let server = self.server;
         let name = &server.name;
@@ -123,21 +116,10 @@ impl<'a> Relayed<'a> {
         {
             lead = self.add_volume(lead, mount, ctx);
         }
-        lead.with_update(Some(server), self.is_update_the_cause(), ctx)
-    }
-
-    /// Whether the server's last update explains the error: the server has failed since it started, or lacks its data on a
-    /// changed mount, or has got a new config.
-    fn is_update_the_cause(&self) -> bool {
-        let server = self.server;
-        let fails_since_update = self.fails_since_start && !server.changed.is_empty();
-        let has_new_mount = server.mounts.iter().any(|mount| {
-            server
-                .changed
-                .contains(&Changed::File(mount.target.clone()))
-        });
-        let has_new_config = !server.replaced_configs.is_empty();
-        fails_since_update || (self.lacks_data && has_new_mount) || has_new_config
+        let at_start = self.fails_since_start.then_some(Setting::OfContainer);
+        let of_data = self.lacks_data.then_some(Setting::AnyMount);
+        let settings = [Some(Setting::AnyConfig), at_start, of_data];
+        lead.placed_in(Some(server), settings.into_iter().flatten())
     }
 
     /// A server that lacks its data may be running on the wrong volume.

@@ -2,7 +2,7 @@
 
 use super::{Failure, find_leads, twin};
 use swarm_model::vitals::{Component, Health, Vitals};
-use swarm_model::{CheckContext, Clause, ExplanationDepth, Finding, Severity, Subject};
+use swarm_model::{CheckContext, ExplanationDepth, Finding, Severity, Subject};
 
 /// How many working ports and connections a finding lists at most.
 const MAX_WORKING_PARTS: usize = 4;
@@ -40,10 +40,9 @@ pub fn with_cause(mut finding: Finding, vitals: &Vitals, ctx: &CheckContext<'_>)
     {
         cause.write(&mut finding, failure.depth);
     }
-    finding.named_update = finding.clauses().iter().find_map(|clause| match clause {
-        Clause::Change { of, .. } => Some(of.clone()),
-        _ => None,
-    });
+    if let Some(service) = ctx.service_named(&name) {
+        twin::predecessor::offer_way_back(&mut finding, service, ctx);
+    }
 
     match finding.depth {
         ExplanationDepth::Symptom => {

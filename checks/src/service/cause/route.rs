@@ -1,7 +1,7 @@
 //! Explains why a proxy has no route for a request that it refused. It looks at nginx's files, at Traefik's labels, and at the
 //! route table of any proxy.
 
-use super::{Cause, without_time};
+use super::{Cause, Setting, without_time};
 use crate::service::traefik::proxy::Traefik;
 use strsim::levenshtein;
 use swarm_facts::connection::Proxy;
@@ -41,17 +41,9 @@ pub fn explain_missing_route<'a>(
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a str, Cause)> {
     if let Some(routing) = routing {
-        let has_new_config = proxy.service.is_some_and(|service| {
-            service
-                .replaced_configs
-                .iter()
-                .any(|old| old.path == routing.file)
-        });
-        let lead = explain_nginx_routing(proxy.name, url, routing)?;
-        return Some((
-            proxy.name,
-            lead.with_update(proxy.service, has_new_config, ctx),
-        ));
+        let lead = explain_nginx_routing(proxy.name, url, routing)?
+            .placed_in(proxy.service, [Setting::Named(routing.file.clone())]);
+        return Some((proxy.name, lead.beside_predecessor(ctx)));
     }
 
     let routes = proxy.routing().map_or(&[][..], |table| &table.routes);
@@ -218,9 +210,8 @@ fn explain_unknown_host<'a>(
         return Some(blame_route(route, clauses, "correct the rule", proxy, ctx));
     }
 
-    let lead =
-        blame_setting(proxy.name, clauses, "the routes").mentioning_update(proxy.service, ctx);
-    Some((proxy.name, lead))
+    let lead = blame_setting(proxy.name, clauses, "the routes").placed_in(proxy.service, []);
+    Some((proxy.name, lead.beside_predecessor(ctx)))
 }
 
 fn find_stopped_container<'a>(url: &Url, ctx: &CheckContext<'a>) -> Option<Blame<'a>> {
@@ -286,15 +277,12 @@ fn explain_from_labels<'a>(
         ));
     }
 
-    let has_new_labels = service
-        .edits
-        .iter()
-        .any(|edit| edit.name.starts_with("traefik."));
     let lead = find_rejected_label(proxy, service)
         .or_else(|| find_flaw_in_labels(service, url, &options))?;
     Some((
         &service.name,
-        lead.with_update(Some(service), has_new_labels, ctx),
+        lead.placed_in(Some(service), [Setting::RouteLabels])
+            .beside_predecessor(ctx),
     ))
 }
 

@@ -33,10 +33,7 @@ pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Opti
     let open_connections =
         || describe_open_connections(workload, ctx).filter(|_| symptom == Symptom::Delay);
     let text = describe_timeouts(workload, ctx).or_else(open_connections)?;
-    Some(failure.with_last_change(
-        Cause::hint([Clause::Also(text)], failure.advice.clone()),
-        ctx,
-    ))
+    Some(Cause::hint([Clause::Also(text)], failure.advice.clone()))
 }
 
 /// A server that accepts the connections of a service, but answers later than that service is willing to wait.

@@ -4,7 +4,7 @@
 //! A workload is a service or a plain container. A lead is a possible cause, with its remedy.
 
 use super::{UrlCheck, complete_with_lead, entrance};
-use crate::service::cause::{self, Cause, Symptom};
+use crate::service::cause::{self, Cause, Setting, Symptom};
 use crate::service::lost_packet;
 use swarm_facts::TaskState;
 use swarm_facts::connection::access;
@@ -14,7 +14,6 @@ use swarm_facts::service::{Service, Task};
 use swarm_model::Condition::{Delivery, Request, Response};
 use swarm_model::paths::listening::{ListenerMismatch, find_listener_mismatch};
 use swarm_model::paths::{RunningWorkload, Server, Trace};
-use swarm_model::remedies::roll_back::roll_back;
 use swarm_model::requests::{FailedBackend, describe_exchange};
 use swarm_model::{CausalLinks, Condition, Finding, Findings, Severity, Subject, Target};
 
@@ -462,21 +461,18 @@ fn broken_conditions(case: &UrlCheck<'_, '_>, fault: Fault) -> &'static [Conditi
 fn lead_at_workload<'a>(case: &UrlCheck<'a, '_>, workload: &RunningWorkload<'a>) -> Cause {
     let ctx = case.ctx;
     let request = case.visit.sent.request;
-    let mut lead = cause::explain_requests(workload, symptom_of(case), ctx);
+    let lead = cause::explain_requests(workload, symptom_of(case), ctx);
 
-    // If the proxy itself fails for no known reason and has a new config, roll that config back.
-    let has_published_port = |service: &Service| Some(service.name.as_str()) == case.visit.workload;
+    // A proxy that fails for no known reason has the fault in its configuration.
+    let has_published_port =
+        |service: &&Service| Some(service.name.as_str()) == case.visit.workload;
     let forwards_to_backends = !request.backends.is_empty();
-    if let Some(proxy) = workload.service
-        && has_published_port(proxy)
-        && forwards_to_backends
-        && proxy.was_just_updated(ctx.snapshot.taken)
-        && !proxy.replaced_configs.is_empty()
-        && !lead.is_reason
-    {
-        lead.remedy = roll_back(proxy);
+    let proxy = workload.service.filter(has_published_port);
+    if proxy.is_none() || !forwards_to_backends || lead.is_reason {
+        return lead;
     }
-    lead
+    lead.placed_in(proxy, [Setting::AnyConfig])
+        .beside_predecessor(ctx)
 }
 
 /// The limit that keeps a workload from listening. One that listens somewhere else has another reason to refuse a request.

@@ -182,21 +182,14 @@ pub(super) fn without_workload(case: &UrlCheck<'_, '_>) -> Cause {
     if is_unpublished {
         return explain_unpublished_port(case, port);
     }
-    Cause {
-        clauses: Vec::new(),
-        remedy: remedy!("paths/examine-port", &visit.node, port),
-        is_reason: false,
-        twin: None,
-    }
+    Cause::hint([], remedy!("paths/examine-port", &visit.node, port))
 }
 
 fn explain_unpublished_port(case: &UrlCheck<'_, '_>, port: u16) -> Cause {
-    let mut lead = Cause {
-        clauses: vec![Clause::Because(format!("nothing publishes port {port}"))],
-        remedy: remedy!("paths/publish-port", Target::AnyManager, port),
-        is_reason: true,
-        twin: None,
-    };
+    let mut lead = Cause::reason(
+        [Clause::Because(format!("nothing publishes port {port}"))],
+        remedy!("paths/publish-port", Target::AnyManager, port),
+    );
     let Some(proxy) = find_intended_proxy(case, port) else {
         return lead;
     };
@@ -228,7 +221,8 @@ fn explain_unpublished_port(case: &UrlCheck<'_, '_>, port: u16) -> Cause {
         )
         .with_commands(commands);
     }
-    lead.mentioning_update(proxy.service, case.ctx)
+    lead.placed_in(proxy.service, [])
+        .beside_predecessor(case.ctx)
 }
 
 /// A proxy that has lost its port still has the route, or publishes that port under another number.

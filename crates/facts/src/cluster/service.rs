@@ -190,6 +190,12 @@ impl Service {
         self.last_update.iter().filter(move |it| it.part == part)
     }
 
+    /// Whether this part of the specification is another in a later version of the service.
+    pub fn differs_in(&self, part: Part, later: &Self) -> bool {
+        let found = crate::workload::differences(&self.workload, &later.workload);
+        found.iter().any(|it| it.part == part)
+    }
+
     /// The image that the last update has replaced by another.
     pub fn replaced_image(&self) -> Option<&str> {
         self.updated_in(Part::Image).next()?.old.as_str()

@@ -111,6 +111,10 @@ impl Workload {
             .get(key)
             .map_or(&Value::Null, |(_, value)| value)
     }
+
+    pub fn set_image(&mut self, image: &str) {
+        self.set(&["image"], Part::Image, image.into());
+    }
 }
 
 /// One setting before and after. `Null` means that it is not set.

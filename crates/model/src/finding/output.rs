@@ -66,7 +66,6 @@ impl<'a> Findings<'a> {
             restates: None,
             doubts: Vec::new(),
             object: None,
-            named_update: None,
             depth: super::ExplanationDepth::Setting,
             leads: Vec::new(),
             working: Vec::new(),

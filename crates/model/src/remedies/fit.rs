@@ -14,7 +14,6 @@ use swarm_facts::log::Program;
 
 /// Chooses the manager for each step, adapts its commands to the node's init system and package manager, and states its impact.
 pub fn with_fitted_remedy(mut finding: Finding, ctx: &CheckContext<'_>) -> Finding {
-    super::roll_back::put_way_back_first(&mut finding, ctx);
     let Some(remedy) = &mut finding.remedy else {
         return finding;
     };

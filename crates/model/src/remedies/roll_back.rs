@@ -1,11 +1,10 @@
 //! Offers `docker service rollback` for a service whose tasks fail after an update.
 
 use crate::phrase::join_names;
-use crate::tasks::last_update::{MAX_FAILURE_DELAY, Predecessor};
+use crate::tasks::last_update::MAX_FAILURE_DELAY;
 use crate::tasks::task_slots::seconds_since;
-use crate::{Change, CheckContext, Condition, Effect, Finding, Remedy, Step, Subject, Target};
+use crate::{Change, CheckContext, Effect, Remedy, Step, Target};
 use swarm_facts::TaskState;
-use swarm_facts::UpdateState;
 use swarm_facts::service::{Changed, Service, SpecPart};
 
 pub fn roll_back(service: &Service) -> Remedy {
@@ -100,72 +99,19 @@ fn previous_failed_too(service: &Service, ctx: &CheckContext<'_>) -> bool {
         .any(|task| seconds_since(task.since, ctx) - update_age <= MAX_FAILURE_DELAY.as_secs())
 }
 
-/// Adds the rollback as an alternative, if the failures may have begun with an update.
-pub fn or_roll_back(mut remedy: Remedy, service: &Service, ctx: &CheckContext<'_>) -> Remedy {
-    let is_offered = rolls_back(&remedy, service);
-    let is_paused = service.update_state() == UpdateState::Paused;
-    let may_help =
-        (is_paused || Predecessor::of(service, ctx).is_some()) && has_way_back(service, ctx);
-
-    if may_help && !is_offered {
+/// Another remedy, with the rollback as its alternative.
+pub fn or_roll_back(other: &Remedy, service: &Service) -> Remedy {
+    let mut remedy = other.clone();
+    if !other.steps.iter().any(|step| is_rollback(step, service)) {
         let step = step!(
-            "service/return-to-settings",
+            "paths/roll-back-if-it-worked",
             Target::AnyManager,
             name = service.name,
             reverts = describe_rollback(service)
         );
-        remedy.steps.push(step.instead());
+        remedy.steps.push(step.needs_consent());
     }
     remedy
-}
-
-/// Puts the rollback first if tasks have failed since an update, because any other update would overwrite the previous specification.
-/// An exact repair that `--fix` can apply and undo keeps its place.
-pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) {
-    // `needs` names another service that may be the real cause, in which case a rollback would not help.
-    let fails_itself = finding.needs.is_none()
-        && finding.broken().any(|broken| {
-            matches!(
-                broken,
-                Condition::Healthy | Condition::Running | Condition::Listening
-            )
-        });
-    if !fails_itself || finding.twin.is_some() {
-        return;
-    }
-
-    let (Subject::Service(name), Some(remedy)) = (&finding.subject, &mut finding.remedy) else {
-        return;
-    };
-    let Some(service) = ctx.service_named(name) else {
-        return;
-    };
-    let Some(update) = Predecessor::of(service, ctx).filter(|update| update.has_worked) else {
-        return;
-    };
-
-    let is_recent = update.is_paused || service.was_just_updated(ctx.snapshot.taken);
-    let has_automatic_repair = remedy.steps.iter().any(Step::is_automatic);
-    if !is_recent || !has_way_back(service, ctx) || has_automatic_repair {
-        return;
-    }
-
-    *remedy = roll_back_or(remedy, service);
-    warn_if_all_tasks_stopped(remedy, service);
-}
-
-fn warn_if_all_tasks_stopped(remedy: &mut Remedy, service: &Service) {
-    let config = &service.update_config;
-    let replicas = service.replicas.unwrap_or(0);
-    let is_unlimited = config.parallelism == 0;
-    let stops_all = !config.start_first && (is_unlimited || config.parallelism >= replicas);
-
-    if replicas > 1 && stops_all {
-        let warning = format!(
-            "The update stopped all {replicas} tasks at once; with a parallelism of 1, the others would have kept running."
-        );
-        remedy.warn(&warning);
-    }
 }
 
 /// The rollback, with the steps of another remedy as the alternative.
@@ -198,11 +144,6 @@ pub fn roll_back_or(other: &Remedy, service: &Service) -> Remedy {
         remedy.warn(&other.impact);
     }
     remedy
-}
-
-/// Whether a step of the remedy rolls this service back.
-pub fn rolls_back(remedy: &Remedy, service: &Service) -> bool {
-    remedy.steps.iter().any(|step| is_rollback(step, service))
 }
 
 fn is_rollback(step: &Step, service: &Service) -> bool {

@@ -2,7 +2,6 @@
 
 use super::Reason;
 use swarm_facts::service::Service;
-use swarm_model::remedies::roll_back::has_way_back;
 use swarm_model::remedies::spec_value;
 use swarm_model::service_change::{update_command, variable_from_shell};
 use swarm_model::tasks::exit_output::Explained;
@@ -16,24 +15,6 @@ pub(super) fn explain(
 ) -> Option<Reason> {
     let variable = cause.claim().unconfirmed();
     let cause_text = cause.error.cause();
-    if let Some(mut removed) = super::last_update::explain_removal(variable, service)
-        && has_way_back(service, ctx)
-    {
-        // The earlier value may have been wrong, and the history of the tasks is too short to show that. So besides
-        // the rollback, offer to ask the user for a value.
-        let ask = step!(
-            "service/type-variable",
-            Target::AnyManager,
-            service = service.name,
-            variable
-        );
-        removed.remedy.asked_way = Some(Box::new(ask));
-        return Some(Reason {
-            clause: format!("{cause_text}, but {}", removed.clause),
-            ..removed
-        });
-    }
-
     if variable.is_empty() || service.env.contains_key(variable) {
         return None;
     }

@@ -5,7 +5,6 @@
 
 mod denied_path;
 mod given_file;
-mod last_update;
 mod low_port;
 mod missing_file;
 mod missing_variable;
@@ -20,7 +19,6 @@ pub(super) use given_file::correct_file;
 pub(in crate::service) use needed_service::Needed;
 pub(super) use needed_service::find_needed_service;
 
-use super::failure::Manner;
 use super::{Cause, Failure};
 use swarm_catalogue::ErrorClass;
 use swarm_catalogue::claim::Writer;
@@ -47,10 +45,7 @@ pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Opti
             .retain(|clause| !matches!(clause, Clause::Because(_)));
     }
     cause.clauses.push(Clause::Because(reason.clause));
-    Some(match failure.manner {
-        Manner::Requests(_) => failure.with_last_change(cause, ctx),
-        Manner::Exit(_) | Manner::Errors => cause,
-    })
+    Some(cause)
 }
 
 /// Finds out that the server which the error names is down, or has another name.
@@ -61,7 +56,7 @@ pub(super) fn explain_by_server<'a>(
     let needed = failure.needed_service(ctx)?;
     let clauses = failure.observed_and(Clause::Because(needed.describe_outage()?));
     let remedy = needed.remedy().unwrap_or_else(|| failure.advice.clone());
-    Some(failure.with_last_change(Cause::reason(clauses, remedy), ctx))
+    Some(Cause::reason(clauses, remedy))
 }
 
 /// Returns `None` if the specifications show no reason for the error.
@@ -74,11 +69,9 @@ fn find_reason<'a>(
     let claim = cause.claim();
     let mut reason = match kind {
         ErrorClass::RefusedLogin => refused_login::explain(cause, service, ctx),
-        ErrorClass::MissingFile => last_update::explain_removal(claim.unconfirmed(), service)
-            .or_else(|| missing_file::explain(claim, cause.writer, service)),
+        ErrorClass::MissingFile => missing_file::explain(claim, cause.writer, service),
         // The program was denied access to a path.
         ErrorClass::OwnMount => denied_path::explain_private_config(cause.line, service)
-            .or_else(|| last_update::explain_changed_user(service, ctx))
             .or_else(|| denied_path::explain_image_path(claim, service)),
         ErrorClass::DamagedData => shared_folder::explain(cause, service, ctx),
         ErrorClass::ForeignAddress => own_vip::explain_failed_bind(service, ctx),

@@ -3,6 +3,7 @@
 //! Each module knows one kind of twin, and returns [`Difference`]s. If one of them alone can reach the failure, it is the cause.
 //! Otherwise they are leads, in the order of their [`Reach`].
 
+mod edits;
 mod leads;
 mod node;
 mod pair;
@@ -13,6 +14,7 @@ mod shared;
 mod sibling;
 mod stack_file;
 
+pub(in crate::service) use edits::{Place, Setting};
 pub use leads::find_leads;
 
 use super::{Cause, Failure};
@@ -110,7 +112,7 @@ pub(super) fn phrases() -> impl Iterator<Item = &'static str> {
 }
 
 pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Cause> {
-    only_cause(compare(failure, ctx))?.into_cause(failure, ctx)
+    only_cause(compare(failure, ctx))?.into_cause(failure)
 }
 
 /// A running task that has the same specification, or holds what the error names, says more than any setting.
@@ -122,7 +124,12 @@ pub(super) fn explain_by_task<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>)
             .flat_map(|pair| pair.differences(failure, ctx)),
     );
     all.retain(|it| it.reach == Reach::Confirmed);
-    only_cause(all)?.into_cause(failure, ctx)
+    only_cause(all)?.into_cause(failure)
+}
+
+/// A known error that stands for an edit of the last update says more than any other setting.
+pub(super) fn explain_by_edit<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Cause> {
+    edits::find_edit_behind_error(failure, ctx)?.into_cause(failure)
 }
 
 /// For a finding that has a cause already. A key that the deploy has dropped may still be behind that.
@@ -130,21 +137,15 @@ pub(super) fn explain_by_stack_file<'a>(
     failure: &Failure<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<Cause> {
-    only_cause(stack_file::differences(failure, ctx))?.into_cause(failure, ctx)
+    only_cause(stack_file::differences(failure, ctx))?.into_cause(failure)
 }
 
 impl Difference {
-    fn into_cause<'a>(self, failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Cause> {
-        let remedy = self.remedy?;
-        if self.twin == Twin::Predecessor {
-            return Some(failure.with_last_change(Cause::reason(failure.observed(), remedy), ctx));
-        }
+    fn into_cause(self, failure: &Failure<'_>) -> Option<Cause> {
+        let clauses = failure.observed_and(Clause::Also(self.text));
         Some(Cause {
             twin: Some(self.twin),
-            ..Cause::reason(
-                failure.observed_and(Clause::Also(self.text)),
-                remedy.needs_consent(),
-            )
+            ..Cause::reason(clauses, self.remedy?.needs_consent())
         })
     }
 }
