@@ -1,30 +1,20 @@
 //! Reads and judges a file that the user names, for `run FILE`, `explain` and `preflight FILE` alike.
 
-use std::io::ErrorKind;
 use std::path::Path;
-use swarm_collect::StackFile;
+use swarm_collect::{NamedFile, StackFile};
 use swarm_diagnosis::explain::{Explained, judge_text};
-use swarm_diagnosis::files::{self, FileKind, Settings, UserFile};
+use swarm_diagnosis::files::{self, FileKind, Otherwise, Settings, UserFile};
 use swarm_diagnosis::judge::{Diagnosis, Extent};
 use swarm_diagnosis::policy::Policy;
 use swarm_terminal::error::ExpectedError;
 
-/// Reads a file, or standard input for `-`.
-pub(crate) fn read(path: &Path) -> Result<UserFile, ExpectedError> {
-    let content = swarm_collect::read_named_file(path).map_err(|error| match error.kind() {
-        ErrorKind::IsADirectory => ExpectedError::usage(format!(
-            "{} is a folder; name the files in it, or use --root for a copy of a host",
-            path.display()
-        )),
-        ErrorKind::UnexpectedEof | ErrorKind::InvalidData | ErrorKind::InvalidInput => {
-            ExpectedError::usage(format!(
-                "cannot unpack {}: it is cut off or damaged ({error})",
-                path.display()
-            ))
-        }
-        _ => ExpectedError::file("read", path, &error),
-    })?;
-    UserFile::recognise(path, content)
+/// Opens a file, or standard input for `-`.
+pub(crate) fn open(path: &Path) -> Result<NamedFile, ExpectedError> {
+    NamedFile::open(path).map_err(|error| UserFile::unreadable(path, &error))
+}
+
+pub(crate) fn read(path: &Path, policy: &Policy) -> Result<UserFile, ExpectedError> {
+    UserFile::read(path, open(path)?, Otherwise::Text(policy.catalogue.errors))
 }
 
 /// The verdict on a file.
@@ -41,10 +31,19 @@ pub(crate) async fn judge(
     policy: &Policy,
 ) -> Result<JudgedFile, ExpectedError> {
     let name = &file.name;
-    let of_settings = match &file.settings {
-        Some(settings) => Some(judge_settings(path, name, settings, policy).await?),
-        None => None,
-    };
+    let mut of_blocks = Vec::new();
+    for settings in &file.settings {
+        let mut diagnosis = judge_settings(path, name, settings, policy).await?;
+        diagnosis.notes.extend(settings.lines.as_ref().map(|lines| {
+            format!(
+                "the lines {} to {} of {name} were read as settings",
+                lines.start(),
+                lines.end()
+            )
+        }));
+        of_blocks.push(diagnosis);
+    }
+    let of_settings = of_blocks.into_iter().reduce(files::combine);
     let text = file.text.as_ref();
     let judged = text
         .map(|text| judge_text(name, text, policy))
@@ -61,12 +60,10 @@ pub(crate) async fn judge(
     let mut diagnosis = of_text
         .into_iter()
         .chain(of_settings)
-        .reduce(files::combine);
-    if let Some(diagnosis) = &mut diagnosis {
-        if let Extent::Files(names) = &mut diagnosis.extent {
-            names.dedup();
-        }
-        diagnosis.notes.extend(file.notes.iter().cloned());
+        .reduce(files::combine)
+        .map(|diagnosis| files::with_unread(diagnosis, name, file.unread(), policy));
+    if let Some(Extent::Files(names)) = diagnosis.as_mut().map(|it| &mut it.extent) {
+        names.dedup();
     }
     Ok(JudgedFile {
         diagnosis,
@@ -80,12 +77,8 @@ pub(crate) async fn diagnose(
     file: &UserFile,
     policy: &Policy,
 ) -> Result<Diagnosis, ExpectedError> {
-    judge(path, file, policy).await?.diagnosis.ok_or_else(|| {
-        ExpectedError::usage(format!(
-            "{} is not a daemon.json, a nifi.properties, a hosts file or a stack, and has no log line of dockerd and no known error",
-            file.name
-        ))
-    })
+    let judged = judge(path, file, policy).await?;
+    judged.diagnosis.ok_or_else(|| file.unknown())
 }
 
 async fn judge_settings(

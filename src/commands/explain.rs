@@ -87,14 +87,13 @@ fn looks_like_path(text: &str) -> bool {
 
 /// Explains the errors in a file. Settings get the report of `run FILE` instead, but the exit code is still 0.
 fn explain_file(path: &Path, catalogue: Catalogue) -> Result<ExitCode, ExpectedError> {
-    let file = user_file::read(path)?;
     let policy = Policy {
         catalogue,
         ..Policy::default()
     };
+    let file = user_file::read(path, &policy)?;
     let judged = super::block_on(user_file::judge(path, &file, &policy))?;
     if let Some(explained) = judged.explained {
-        file.notes.iter().for_each(|note| notice(note));
         return print_explanation(explained);
     }
 

@@ -66,7 +66,7 @@ impl NamedFiles {
         super::block_on_interruptibly(async {
             let mut diagnoses = Vec::new();
             for path in self.paths.iter().map(Path::new) {
-                let file = user_file::read(path)?;
+                let file = user_file::read(path, &policy)?;
                 let diagnosis = user_file::diagnose(path, &file, &policy).await?;
                 // Without a dropped key, the swarm has nothing to add.
                 let drops_keys = diagnosis
@@ -135,13 +135,13 @@ fn is_file(word: &str, needs_engine: bool, catalogue: &Catalogue) -> bool {
 /// Whether `run` can examine this file. Only a regular file is read, because a pipe could not be read a second time.
 fn is_of_known_kind(path: &str) -> bool {
     let path = Path::new(path);
-    let Some(Ok(file)) = path.is_file().then(|| user_file::read(path)) else {
+    let policy = Policy::default();
+    let Some(Ok(file)) = path.is_file().then(|| user_file::read(path, &policy)) else {
         return false;
     };
-    let is_known = |text| {
-        judge_text(&file.name, text, &Policy::default()).is_ok_and(|it| it.diagnosis.is_some())
-    };
-    file.settings.is_some() || file.text.as_ref().is_some_and(is_known)
+    let is_known =
+        |text| judge_text(&file.name, text, &policy).is_ok_and(|it| it.diagnosis.is_some());
+    !file.settings.is_empty() || file.text.as_ref().is_some_and(is_known)
 }
 
 fn looks_like_path(word: &str) -> bool {

@@ -4,8 +4,7 @@ use crate::{cli, user_file};
 use std::path::Path;
 use std::sync::OnceLock;
 use swarm_collect::{Secret, StackFile, Target};
-use swarm_diagnosis::files::{FileKind, UserFile};
-use swarm_facts::file::Coverage;
+use swarm_diagnosis::files::{FileKind, Otherwise, UserFile};
 use swarm_os::input;
 use swarm_terminal::error::ExpectedError;
 
@@ -57,8 +56,7 @@ fn extract_token(text: &str) -> String {
 pub(super) enum StackInput<'a> {
     Stack {
         files: StackFile,
-        notes: Vec<String>,
-        /// False if docker could not read the files as they are, because they are compressed or pasted into a text.
+        /// False if docker could not read the files as they are, because they are compressed.
         is_deployable: bool,
     },
     /// One file with settings of another kind, which need no swarm.
@@ -80,29 +78,14 @@ pub(super) fn read_stack(stack: &cli::Stack) -> Result<Option<StackInput<'_>>, E
     }
 
     let mut files = Vec::new();
-    let mut notes = Vec::new();
     let mut is_deployable = true;
     for path in &stack.files {
-        let file = read_once(path)?;
-        if stack.files.len() == 1 && is_other_kind(&file) {
+        let (file, is_packed) = read_once(path)?;
+        if stack.files.len() == 1 && file.settings.iter().any(|it| it.kind != FileKind::Stack) {
             return Ok(Some(StackInput::Other(path, file)));
         }
-        notes.extend(file.notes);
-        // A file that is not recognised goes to the checks of stacks, which say what docker makes of it.
-        let content = match (file.settings, file.text) {
-            (Some(settings), _) => {
-                is_deployable &= settings.is_whole_file;
-                settings.bytes
-            }
-            (None, Some(text)) if text.coverage == Coverage::Whole => text.bytes,
-            (None, _) => {
-                return Err(ExpectedError::usage(format!(
-                    "{} is larger than 1 MiB",
-                    file.name
-                )));
-            }
-        };
-        files.push((path.clone(), content));
+        is_deployable &= !is_packed;
+        files.extend(file.settings.into_iter().map(|it| (path.clone(), it.bytes)));
     }
 
     if !input::STACK.allows(files.iter().map(|(_, content)| content.len()).sum()) {
@@ -121,30 +104,28 @@ pub(super) fn read_stack(stack: &cli::Stack) -> Result<Option<StackInput<'_>>, E
     };
     Ok(Some(StackInput::Stack {
         files,
-        notes,
         is_deployable,
     }))
-}
-
-/// A log is not among these: a gate that is given one in place of its stack has to fail.
-fn is_other_kind(file: &UserFile) -> bool {
-    let settings = file.settings.as_ref();
-    settings.is_some_and(|settings| settings.kind != FileKind::Stack)
 }
 
 fn is_stdin(path: &Path) -> bool {
     path == Path::new("-")
 }
 
-/// Keeps standard input, because `--wait` and `--watch` examine the stack repeatedly.
-fn read_once(path: &Path) -> Result<UserFile, ExpectedError> {
-    static STDIN: OnceLock<UserFile> = OnceLock::new();
-    if !is_stdin(path) {
-        return user_file::read(path);
+/// Returns the file, and whether it is compressed. Any text is taken for a stack, so a gate that is given a log fails.
+///
+/// Standard input is kept, because `--wait` and `--watch` examine the stack repeatedly.
+fn read_once(path: &Path) -> Result<(UserFile, bool), ExpectedError> {
+    static STDIN: OnceLock<(UserFile, bool)> = OnceLock::new();
+    if let Some(kept) = STDIN.get().filter(|_| is_stdin(path)) {
+        return Ok(kept.clone());
     }
-    if let Some(file) = STDIN.get() {
-        return Ok(file.clone());
-    }
-    let file = user_file::read(path)?;
-    Ok(STDIN.get_or_init(|| file).clone())
+    let opened = user_file::open(path)?;
+    let is_packed = opened.is_packed;
+    let read = (UserFile::read(path, opened, Otherwise::Stack)?, is_packed);
+    Ok(if is_stdin(path) {
+        STDIN.get_or_init(|| read).clone()
+    } else {
+        read
+    })
 }

@@ -25,13 +25,12 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
     }
 
     let join = inputs::read_join_target(&preflight.join)?;
-    let (stack, notes, is_deployable) = match inputs::read_stack(&preflight.stack)? {
-        None => (None, Vec::new(), true),
+    let (stack, is_deployable) = match inputs::read_stack(&preflight.stack)? {
+        None => (None, true),
         Some(StackInput::Stack {
             files,
-            notes,
             is_deployable,
-        }) => (Some(files), notes, is_deployable),
+        }) => (Some(files), is_deployable),
         Some(StackInput::Other(path, file)) => {
             return user_file::diagnose(path, &file, policy).await;
         }
@@ -48,7 +47,6 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
         ..policy.clone()
     };
     let (snapshot, mut diagnosis) = examine_target(preflight, policy, asked).await?;
-    diagnosis.notes.extend(notes);
     let plan = diagnosis.plan.as_ref();
     if let Some(plan) = plan.filter(|plan| !plan.candidates.is_empty()) {
         return Err(ExpectedError::usage(format!(

@@ -69,7 +69,7 @@ fn the_installed_dockerd_decides_whether_a_key_is_wrong() {
 }
 
 /// Options with values that are right, and with values that people get wrong.
-const OPTIONS: [(&str, &[&str]); 20] = [
+const OPTIONS: [(&str, &[&str]); 30] = [
     ("debug", &["true", r#""true""#, "{}"]),
     ("mtu", &["1450", r#""1450""#, "-1"]),
     (
@@ -132,6 +132,46 @@ const OPTIONS: [(&str, &[&str]); 20] = [
             r#"{"noProxy": "a"}"#,
         ],
     ),
+    (
+        "node-generic-resources",
+        &[
+            r#"["gpu=a", "gpu=b", "ssd=2"]"#,
+            r#"["gpu=a", "gpu=2"]"#,
+            r#"["gpu=1", "gpu=2"]"#,
+            r#"["gpu=-1"]"#,
+            r#"["gpu"]"#,
+        ],
+    ),
+    ("max-concurrent-downloads", &["3", "0", "-1", "1.5"]),
+    ("max-download-attempts", &["3", "0", "-1"]),
+    ("shutdown-timeout", &["15", "-1", r#""15s""#]),
+    (
+        "insecure-registries",
+        &[
+            r#"["a.example:5000"]"#,
+            r#"["http://a.example"]"#,
+            r#"["ftp://a.example"]"#,
+            r#"["a.example:x"]"#,
+        ],
+    ),
+    ("bip", &[r#""172.29.0.1/16""#, "1"]),
+    (
+        "features",
+        &[
+            r#"{"containerd-snapshotter": false}"#,
+            r#"{"buildkit": "true"}"#,
+        ],
+    ),
+    ("default-cgroupns-mode", &[r#""private""#, r#""shared""#]),
+    ("log-format", &[r#""json""#, r#""yaml""#]),
+    (
+        "host-gateway-ips",
+        &[
+            r#"["192.0.2.1"]"#,
+            r#"["192.0.2.1", "192.0.2.2"]"#,
+            r#"["gateway"]"#,
+        ],
+    ),
     ("firewall-backend", &[r#""iptables""#]),
     ("swarm-raft-election-tick", &["20"]),
 ];
@@ -139,16 +179,18 @@ const OPTIONS: [(&str, &[&str]); 20] = [
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
 fn a_generated_file_is_refused_exactly_if_dockerd_refuses_it() {
-    const FILES: usize = 80;
-
     needs_a_lab!();
-    let lab = Lab::builder().managers(1).engines(&["forky"]).up().unwrap();
+    let lab = Lab::builder()
+        .managers(1)
+        .engines(&[&crate::newest_engine()])
+        .up()
+        .unwrap();
     let node = lab.node("node1");
     install(node);
     let mut dice = fastrand::Rng::with_seed(swarm_harness::sweep::seed());
 
-    let mut refused = 0;
-    for _ in 0..FILES {
+    let (files, mut refused, mut wrong) = (crate::generated_files(), 0, Vec::new());
+    for _ in 0..files {
         let count = dice.usize(1..=3);
         let entries = dice
             .choose_multiple(OPTIONS, count)
@@ -177,8 +219,14 @@ fn a_generated_file_is_refused_exactly_if_dockerd_refuses_it() {
         } else {
             doctor.status.code() == Some(1) || names_version
         };
-        assert!(is_right, "{text}{}{said}", dockerd.stderr);
+        wrong.extend((!is_right).then(|| format!("{text}{}{said}", dockerd.stderr)));
         refused += usize::from(!dockerd.status.success());
     }
-    assert!((1..FILES).contains(&refused), "{refused} were refused");
+    assert!(
+        wrong.is_empty(),
+        "{} of {files}:\n{}",
+        wrong.len(),
+        wrong.join("\n")
+    );
+    assert!((1..files).contains(&refused), "{refused} were refused");
 }

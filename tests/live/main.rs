@@ -42,6 +42,7 @@ mod request;
 mod second_try;
 mod secrets;
 mod stack_files;
+mod stack_refusals;
 mod terminal;
 mod unchanged;
 mod unprivileged;
@@ -60,3 +61,16 @@ macro_rules! needs_a_lab {
     };
 }
 pub(crate) use needs_a_lab;
+
+/// The engine for a comparison with today's Docker: that of `SWARM_LAB_ENGINE`, or else Debian's newest.
+fn newest_engine() -> String {
+    std::env::var("SWARM_LAB_ENGINE").unwrap_or_else(|_| "forky".to_owned())
+}
+
+/// How many files such a comparison generates.
+fn generated_files() -> usize {
+    match swarm_harness::sweep::Breadth::current() {
+        swarm_harness::sweep::Breadth::All => 1_000,
+        _ => 60,
+    }
+}

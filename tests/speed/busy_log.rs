@@ -11,7 +11,7 @@ use swarm_harness::isolated;
 const ENGINE_LINES: i64 = 800_000;
 const RUNS: usize = 9;
 /// The one error, near the beginning. A run that names it has read all of the log.
-const ERROR: &str = r#"level=error msg="Could not get ipvs family information from the kernel. It is possible that ipvs is not enabled in your kernel. Native loadbalancing will not work until this is fixed.""#;
+pub(crate) const ERROR: &str = r#"level=error msg="Could not get ipvs family information from the kernel. It is possible that ipvs is not enabled in your kernel. Native loadbalancing will not work until this is fixed.""#;
 
 fn id(dice: &mut Mutator, length: usize) -> String {
     (0..length)
@@ -27,7 +27,7 @@ fn statistics(dice: &mut Mutator) -> String {
     )
 }
 
-fn routine(dice: &mut Mutator) -> String {
+pub(crate) fn routine(dice: &mut Mutator) -> String {
     match dice.below(3) {
         0 => format!(
             r#"level=info msg="ignoring event" container={} module=libcontainerd namespace=moby topic=/tasks/delete type="*events.TaskDelete""#,
@@ -41,7 +41,7 @@ fn routine(dice: &mut Mutator) -> String {
     }
 }
 
-fn other(dice: &mut Mutator) -> String {
+pub(crate) fn other(dice: &mut Mutator) -> String {
     let number = dice.below(99_999);
     match dice.below(3) {
         0 => format!("systemd[1]: Started session-{number}.scope - Session of User deploy."),
@@ -84,7 +84,7 @@ fn write(path: &Path, one_in: i64) {
 }
 
 /// The seconds of CPU time and the KiB of memory that a command takes. Its output has to contain `wanted`.
-fn cost(command: &[&str], wanted: &str) -> (f64, f64) {
+pub(crate) fn cost(command: &[&str], wanted: &str) -> (f64, f64) {
     let output = isolated("time")
         .args(["--format", "%U %S %M"])
         .args(command)
@@ -105,7 +105,7 @@ fn cost(command: &[&str], wanted: &str) -> (f64, f64) {
     (figures[0] + figures[1], figures[2])
 }
 
-fn median(figures: impl Iterator<Item = f64>) -> f64 {
+pub(crate) fn median(figures: impl Iterator<Item = f64>) -> f64 {
     let mut figures: Vec<f64> = figures.collect();
     figures.sort_by(f64::total_cmp);
     figures[figures.len() / 2]

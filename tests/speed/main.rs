@@ -4,6 +4,7 @@
 
 mod busy_log;
 mod drain;
+mod files;
 mod formats;
 mod plan;
 mod scale;

@@ -5,7 +5,7 @@ use std::time::Duration;
 /// The long live tests, by the start of their names, with the seconds that each takes beside the others.
 ///
 /// They need only what each run installs. `cargo xtask test` prints the real times.
-pub(crate) const LIVE: [(&str, u64); 30] = [
+pub(crate) const LIVE: [(&str, u64); 31] = [
     ("all_nodes::the_swarm_itself_examines_every_node", 80),
     ("all_nodes::under_sudo_one_connection", 70),
     ("blind::a_broken_server_never_passes", 240),
@@ -35,6 +35,7 @@ pub(crate) const LIVE: [(&str, u64); 30] = [
     ("pipeline::a_release_is_judged", 200),
     ("request::one_failing_replica_fails_the_request", 80),
     ("request::the_answer_agrees_with_curl", 360),
+    ("stack_refusals::a_generated_stack_is_refused", 80),
     ("terminal::a_hopeless_update", 80),
     ("terminal::a_missing_value_is_asked_for", 70),
     ("vantages::an_engine_with_its_own_mounts", 360),

@@ -305,7 +305,7 @@ fn correct_by_hand(host: &Host, file: &DaemonJson, advice: &str, state: EngineSt
         advice
     );
     let afterwards = match state {
-        EngineState::Running => step!("engine/validate-daemon-json", host),
+        EngineState::Running => step!("engine/validate-daemon-json", host, path = file.path),
         EngineState::Down => Step::start_engine(&host.name),
     };
     remedy!("engine/correct-options", host).then([edit, afterwards])

@@ -117,17 +117,12 @@ pub fn is_daemon_option(key: &str) -> bool {
             .any(|value| value.flag.as_deref() == Some(key))
 }
 
-/// Whether at least half of the keys are options, even if they are misspelled or inside a group.
-pub fn has_mostly_daemon_options(object: &serde_json::Map<String, Value>) -> bool {
-    let is_option = |key: &str| {
-        is_daemon_option(key)
-            || closest_option(key).is_some_and(|option| option.len() > SHORT_OPTION)
-    };
-    let is_known = |(key, value): &(&String, &Value)| {
-        let group = value.as_object().filter(|group| !group.is_empty());
-        is_option(key) || group.is_some_and(|group| group.keys().all(|key| is_daemon_option(key)))
-    };
-    object.iter().filter(is_known).count() * 2 >= object.len()
+/// Whether an entry is an option, even a misspelled one, or a group of options.
+pub fn resembles_daemon_option(key: &str, value: &Value) -> bool {
+    let group = value.as_object().filter(|group| !group.is_empty());
+    is_daemon_option(key)
+        || closest_option(key).is_some_and(|option| option.len() > SHORT_OPTION)
+        || group.is_some_and(|group| group.keys().all(|key| is_daemon_option(key)))
 }
 
 /// Says which engine a daemon.json needs, if it has an option that older ones refuse.

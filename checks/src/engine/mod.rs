@@ -33,7 +33,7 @@ mod version_skew;
 
 use swarm_model::BuiltIn;
 
-pub use directives::{has_mostly_daemon_options, is_daemon_option, note_on_new_options};
+pub use directives::{is_daemon_option, note_on_new_options, resembles_daemon_option};
 pub use exit_reason::log_shows_failed_engine;
 pub use known_errors::{Known, known_line};
 pub use known_regression::{regressions_behind, with_regressions};

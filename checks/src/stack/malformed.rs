@@ -4,7 +4,9 @@ use super::{
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::programs::PROGRAMS;
-use swarm_facts::stack::{Compose, Ignored, Kind, Refused, Stack, StackResource, WithLine};
+use swarm_facts::stack::{
+    Compose, Ignored, Kind, MAX_FILES, Refused, Stack, StackResource, WithLine,
+};
 use swarm_facts::{Host, Sourced};
 use swarm_model::phrase::and_more;
 use swarm_model::{CheckContext, CheckResult, Finding, Findings, Severity, Subject};
@@ -77,6 +79,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let stack = ctx.snapshot.stack.get()?;
     let compose = match &stack.parsed {
         Ok(compose) => compose,
+        Err(limit) if limit.is_limit => {
+            let place = describe_line(stack, limit.line);
+            return Err(stack.undecidable(format!(
+                "swarm-doctor cannot read past {place}: {}",
+                limit.what
+            )));
+        }
         Err(fault) => {
             let problem = Problem::new(fault.line, fault.what.clone());
             // The column 0 stands for the whole line.
@@ -107,6 +116,25 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     problems.extend(malformed_variables(stack, compose));
     problems.extend(parser_faults(stack, compose));
     note_unread_env_files(stack, compose, out);
+    if let Some(count) = surroundings(stack)
+        .ok()
+        .and_then(|known| known.unread_files)
+    {
+        let what = format!(
+            "swarm-doctor reads at most {MAX_FILES} mounted files, and the stack has {count} more"
+        );
+        out.inconclusive(Subject::Cluster, stack.undecidable(what));
+    }
+    if compose.services.is_empty() && problems.is_empty() {
+        let summary = "the file has no services, so its deploy starts nothing";
+        out.report(Subject::Cluster, summary, quote_stack_line(stack, 1))
+            .severity(Severity::Warning)
+            .remedy(edit!(
+                "stack/correct-file",
+                &file_and_line(stack, 1),
+                edit = "add the services, or name the file that has them first"
+            ));
+    }
     for problem in &problems {
         report(stack, problem, "docker", out);
     }

@@ -2,8 +2,10 @@ use super::{
     file_and_line, known_members, network_keys, parsed_compose, quote_stack_line,
     severity_if_deployable, subject_of,
 };
+use std::collections::BTreeMap;
 use swarm_facts::Sourced;
 use swarm_facts::app::Setting;
+use swarm_facts::host_name::normalized;
 use swarm_facts::stack::{Compose, Kind, Stack, StackService};
 use swarm_model::apps::configured_hosts::hosts_in;
 use swarm_model::apps::stack_app::Member;
@@ -46,8 +48,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
 
+    let names = Names::of(compose);
     for service in &compose.services {
-        check_configured_hosts(stack, service, compose, out);
+        check_configured_hosts(stack, service, &names, out);
     }
     for service in &compose.services {
         check_log_server(stack, service, compose, out);
@@ -62,17 +65,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 fn check_configured_hosts(
     stack: &Sourced<Stack>,
     service: &StackService,
-    compose: &Compose,
+    names: &Names<'_>,
     out: &mut Findings<'_>,
 ) {
+    let compose = names.compose;
     // A task on the host network asks the node's DNS servers, and Traefik's `storeconfig` only stores its options.
     if network_keys(service).contains(&"host") || only_stores_settings(service.command.iter()) {
         return;
     }
     let hosts = configured_hosts(service);
-    let found = hosts.iter().find_map(|configured| {
-        Some((configured, find_problem(service, configured.host, compose)?))
-    });
+    let found = hosts
+        .iter()
+        .find_map(|configured| Some((configured, find_problem(service, configured.host, names)?)));
     let Some((configured, problem)) = found else {
         return;
     };
@@ -272,22 +276,18 @@ fn configured_hosts(service: &StackService) -> Vec<ConfiguredHost<'_>> {
 
 /// A name that a service of the stack has must be on a shared network. Any other name may be an outside host,
 /// so it is a problem only in the form `tasks.NAME`.
-fn find_problem<'a>(
-    service: &StackService,
-    host: &str,
-    compose: &'a Compose,
-) -> Option<Problem<'a>> {
+fn find_problem<'a>(service: &StackService, host: &str, names: &Names<'a>) -> Option<Problem<'a>> {
+    let compose = names.compose;
     let after_tasks_prefix = host.strip_prefix("tasks.");
     let name = after_tasks_prefix.unwrap_or(host);
 
-    let servers: Vec<_> = compose
+    let servers = names
         .services
-        .iter()
-        .filter(|other| has_exact_name(other, name))
-        .collect();
+        .get(&normalized(name))
+        .map_or(&[][..], Vec::as_slice);
     if let Some(first) = servers.first() {
-        let is_fine = shares_network(service, &servers)
-            || writes_config_for_client(service, &servers, compose);
+        let is_fine =
+            shares_network(service, servers) || writes_config_for_client(service, servers, compose);
         return if is_fine {
             None
         } else {
@@ -295,6 +295,7 @@ fn find_problem<'a>(
         };
     }
 
+    after_tasks_prefix?;
     // The full name of a service begins with the name of its stack.
     let is_full_name = compose
         .services
@@ -304,7 +305,7 @@ fn find_problem<'a>(
     let may_exist = is_full_name
         || name.contains(['.', '$', '{'])
         || !has_only_stack_networks(service, compose);
-    if after_tasks_prefix.is_none() || may_exist {
+    if may_exist {
         return None;
     }
 
@@ -315,12 +316,28 @@ fn find_problem<'a>(
     ))
 }
 
-fn has_exact_name(service: &StackService, name: &str) -> bool {
-    service.is_called(name)
-        || service
-            .hostname
-            .as_ref()
-            .is_some_and(|hostname| hostname.value == name)
+/// The services of a stack, by their names, aliases and hostnames.
+struct Names<'a> {
+    compose: &'a Compose,
+    services: BTreeMap<String, Vec<&'a StackService>>,
+}
+
+impl<'a> Names<'a> {
+    fn of(compose: &'a Compose) -> Self {
+        let mut services = BTreeMap::<_, Vec<_>>::new();
+        for service in &compose.services {
+            let hostname = service.hostname.iter().map(|it| &it.value);
+            for name in service
+                .aliases
+                .iter()
+                .chain(hostname)
+                .chain([&service.name.value])
+            {
+                services.entry(normalized(name)).or_default().push(service);
+            }
+        }
+        Self { compose, services }
+    }
 }
 
 fn shares_network(client: &StackService, servers: &[&StackService]) -> bool {

@@ -62,6 +62,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         check_space_in_name(stack, service, out);
     }
     check_single_dollars(stack, parsed_compose(stack)?, out);
+    check_swallowed(stack, parsed_compose(stack)?, out);
     Ok(())
 }
 
@@ -298,6 +299,38 @@ fn check_single_dollars(stack: &Sourced<Stack>, compose: &Compose, out: &mut Fin
                 what,
                 advice
             ));
+    }
+}
+
+/// Values that begin with `!` or `&`, whose first word YAML takes for a tag or an anchor.
+fn check_swallowed(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
+    for key in &compose.swallowed {
+        let has_key = |service: &&StackService| {
+            let mut lists = [&service.env, &service.labels, &service.container_labels].into_iter();
+            lists.any(|it| {
+                it.get(&key.value)
+                    .is_some_and(|value| value.line == key.line)
+            })
+        };
+        let Some(service) = compose.services.iter().find(has_key) else {
+            continue;
+        };
+        let summary = format!(
+            "{} does not get the value of {}: without quotes, YAML reads a word after ! or & as a tag or an anchor",
+            service.name.value, key.value
+        );
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, key.line),
+        )
+        .severity(severity_if_deployable(stack))
+        .remedy(edit!(
+            "stack/correct-setting",
+            &file_and_line(stack, key.line),
+            name = key.value,
+            edit = "put the value in single quotes"
+        ));
     }
 }
 

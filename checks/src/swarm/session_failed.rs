@@ -305,29 +305,11 @@ fn parse_go_duration(text: &str) -> Option<f64> {
     if let Ok(nanoseconds) = text.parse::<u64>() {
         return Some(std::time::Duration::from_nanos(nanoseconds).as_secs_f64());
     }
-
-    let mut sum = 0.0;
-    let mut rest = text;
-    while !rest.is_empty() {
-        let unit_at = rest.find(|c: char| c != '.' && !c.is_ascii_digit())?;
-        let (number, tail) = rest.split_at(unit_at);
-        let unit_end = tail
-            .find(|c: char| c.is_ascii_digit())
-            .unwrap_or(tail.len());
-        let (unit, next) = tail.split_at(unit_end);
-        let factor = match unit {
-            "h" => 3600.0,
-            "m" => 60.0,
-            "s" => 1.0,
-            "ms" => 1e-3,
-            "µs" | "us" => 1e-6,
-            "ns" => 1e-9,
-            _ => return None,
-        };
-        sum += number.parse::<f64>().ok()? * factor;
-        rest = next;
-    }
-    Some(sum)
+    Some(
+        text.parse::<swarm_facts::SignedDuration>()
+            .ok()?
+            .as_secs_f64(),
+    )
 }
 
 fn manager_target(host: &Host, ctx: &CheckContext<'_>) -> Target {

@@ -37,7 +37,7 @@ pub use engine::api::{Engine, StoredObjects, filters};
 pub use engine::endpoint::{Endpoint, EndpointError};
 pub use engine::flags::configured_flags;
 #[doc(hidden)]
-pub use engine::log::named_file::read_named_file;
+pub use engine::log::named_file::NamedFile;
 pub use engine::process::{engine_unit, has_socket_unit};
 pub use engine::raft::raft_log;
 pub use engine::settings::data_root;

@@ -48,9 +48,9 @@ pub use net::{gossip_capture, link, loss, network, overlay};
 pub use node::{balancer, container, engine, events, inventory, usage, volume};
 pub use secrets::{messages, redact};
 pub use system::{errno, host, log, upgrade};
-pub use util::{encoding, json_strings, parallel};
 #[doc(hidden)]
-pub use util::{file, host_name};
+pub use util::host_name;
+pub use util::{encoding, json_strings, parallel};
 
 pub use cluster::states::{Availability, TaskState, UpdateState};
 pub use examination::peers::{are_paired, is_probed_whole, peers_of, sample_of};

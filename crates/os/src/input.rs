@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
-use swarm_facts::encoding::{Encoding, decode, undecoded_line, unix_lines};
+use swarm_facts::encoding::{decode, undecoded_line, unix_lines};
 
 /// The maximum size of one kind of file, in bytes.
 #[derive(Clone, Copy)]
@@ -46,11 +46,11 @@ impl Limit {
     /// Reads a text file in UTF-8 or UTF-16, and converts its line endings to `\n`.
     pub fn text(self, path: &Path) -> io::Result<String> {
         match decode(&self.bytes(path)?) {
-            (text, Encoding::Other) => Err(io::Error::other(format!(
+            (text, true) => Err(io::Error::other(format!(
                 "line {} is not UTF-8; save the file as UTF-8",
                 undecoded_line(&text)
             ))),
-            (text, _) => Ok(unix_lines(&text)),
+            (text, false) => Ok(unix_lines(&text)),
         }
     }
 }

@@ -818,18 +818,20 @@ fn the_address_that_does_not_answer_is_the_dialled_one() {
 }
 
 #[test]
-fn a_very_long_text_is_read_from_its_end_and_within_a_budget() {
-    let text = "\n".repeat(250_000) + "bind source path does not exist: /srv/data";
-    let explained = explain(text.as_bytes()).unwrap();
-    assert_eq!(
-        (explained.unread_lines, explained.answers[0].line),
-        (50_000, 250_001)
-    );
-    let long_line = |word: char| format!("error {word} {}\n", "x ".repeat(7_900));
-    assert_eq!(
-        explain(('a'..='t').map(long_line).collect::<String>().as_bytes())
-            .unwrap()
-            .skipped,
-        4
-    );
+fn an_error_keeps_its_line_wherever_it_stands_in_a_long_text() {
+    let word = |number: usize| {
+        String::from_iter(format!("{number:o}").bytes().map(|it| char::from(it + 49)))
+    };
+    let other = String::from_iter((0..4_000).map(|it| format!("copied the folder {}\n", word(it))));
+    let error = "bind source path does not exist: /srv/data\n";
+    for (text, line) in [
+        (format!("{error}{other}"), 1),
+        (format!("{other}{error}"), 4_001),
+    ] {
+        let explained = explain(text.as_bytes()).unwrap();
+        assert_eq!(
+            (explained.answers[0].line, explained.unread.len()),
+            (line, 0)
+        );
+    }
 }

@@ -104,14 +104,14 @@ pub(crate) fn gzip(bytes: &[u8]) -> Vec<u8> {
 }
 
 /// Runs the doctor on one file with this content.
-fn answer(command: &str, name: &str, content: impl AsRef<[u8]>) -> (i32, String) {
+pub(crate) fn answer(command: &str, name: &str, content: impl AsRef<[u8]>) -> (i32, String) {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join(name), content).unwrap();
     doctor_in(folder.path(), &[command, &format!("./{name}")])
 }
 
 #[track_caller]
-fn expect_of(name: &str, content: impl AsRef<[u8]>, code: i32, words: &str) {
+pub(crate) fn expect_of(name: &str, content: impl AsRef<[u8]>, code: i32, words: &str) {
     let answer = answer("run", name, content);
     assert!(answer.0 == code && answer.1.contains(words), "{answer:?}");
 }
@@ -169,19 +169,24 @@ fn a_compressed_file_is_unpacked() {
 }
 
 #[test]
-fn a_log_of_any_size_is_judged_by_its_end() {
+fn a_log_of_any_size_is_read_whole() {
     let other = format!(
         "Mar  6 15:07:19 node1 sshd[9]: {}\n",
         "Accepted publickey. ".repeat(50)
     );
-    let log = other.repeat((17 << 20) / other.len()) + &case("live-restore.log");
-    for content in [gzip(log.as_bytes()), log.into_bytes()] {
+    let (padding, log) = (
+        other.repeat((17 << 20) / other.len()),
+        case("live-restore.log"),
+    );
+    for content in [
+        gzip((log.clone() + &padding).as_bytes()),
+        (padding + &log).into_bytes(),
+    ] {
         let (code, report) = answer("run", "messages", content);
         assert!(
             code == 1 && report.contains("engine/live-restore"),
             "{report}"
         );
-        assert!(report.contains("larger than 16 MiB"), "{report}");
     }
 }
 

@@ -5,7 +5,6 @@ use serde_json::Value;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::Output;
-use swarm_harness::sweep;
 use swarm_support::fixtures;
 use tempfile::TempDir;
 
@@ -104,8 +103,6 @@ fn judged(when: &str, bundle: &str) -> Value {
 #[test]
 fn a_file_without_an_end_is_refused() {
     let bundle = bundle();
-    // A debug build needs many seconds to reach this limit, so a sample leaves it out.
-    let stream = (!sweep::is_sampled()).then_some((&["preflight", "--stack"][..], "256 MiB"));
     let files = [
         (&["run", "--bundle", &bundle, "--baseline"][..], "64 MiB"),
         (&["run", "--bundle", &bundle, "--config"], "1 MiB"),
@@ -126,7 +123,7 @@ fn a_file_without_an_end_is_refused() {
             "64 KiB",
         ),
     ];
-    for (words, limit) in files.into_iter().chain(stream) {
+    for (words, limit) in files {
         let output = doctor().args(words).arg("/dev/zero").output().unwrap();
         let error = String::from_utf8_lossy(&output.stderr);
         assert!(
@@ -178,33 +175,6 @@ fn a_daemon_json_that_is_too_large_for_the_doctor_is_unknown() {
     );
     let check = "engine/daemon-json-malformed";
     assert_unknown(&verdict(&root.run(&["run", check]), check), "1 MiB");
-}
-
-#[test]
-fn a_stack_that_grows_past_its_limits_is_malformed() {
-    let level = |at: usize| {
-        format!(
-            "x-{at}: &a{at} [{}]\n",
-            vec![format!("*a{}", at - 1); 9].join(",")
-        )
-    };
-    let aliases = format!(
-        "x-0: &a0 {}\n{}",
-        "x".repeat(100_000),
-        (1..6).map(level).collect::<String>()
-    );
-    let ports = format!("    ports: [{}]\n", vec!["1-4000:1-4000"; 200].join(","));
-    let services = "services:\n  a:\n    image: x\n";
-    for (compose, reason) in [
-        (aliases + services, "16 MiB"),
-        (services.to_owned() + &ports, "500000 ports"),
-    ] {
-        let found = Root::new().findings(&compose, "stack/malformed");
-        assert!(
-            matches!(&found[..], [one] if one.contains(reason)),
-            "{found:?}"
-        );
-    }
 }
 
 #[test]

@@ -149,6 +149,7 @@ pub(super) fn find_refusals(
                 .or_else(|| check_type(key, value, option))
                 .or_else(|| check_value(key, value, option, version))
                 .or_else(|| check_labels(key, value))
+                .or_else(|| check_resources(key, value))
                 .or_else(|| check_flag_conflict(key, value, option, process?)),
             // The key is not an option, but the name of an option's flag, such as `host` for `hosts`. dockerd ignores it.
             None if is_daemon_option(key) => None,
@@ -402,6 +403,33 @@ fn check_labels(key: &str, value: &Value) -> Option<Refusal> {
         });
     }
     None
+}
+
+/// A kind of resource has either one count, or names.
+///
+/// Source: swarmkit `api/genericresource/parse.go`.
+fn check_resources(key: &str, value: &Value) -> Option<Refusal> {
+    if key != "node-generic-resources" {
+        return None;
+    }
+    let mut kinds = BTreeMap::<&str, Vec<Option<i64>>>::new();
+    for item in value.as_array()?.iter().filter_map(Value::as_str) {
+        let (kind, value) = item.split_once('=')?;
+        kinds.entry(kind).or_default().push(value.parse().ok());
+    }
+    let (kind, _) = kinds.iter().find(|(_, counts)| match counts[..] {
+        [Some(count)] => count < 0,
+        _ => counts.iter().any(Option::is_some),
+    })?;
+    Some(Refusal {
+        key: key.to_owned(),
+        reason: Reason::Invalid,
+        problem: format!(
+            "in \"{key}\", {kind} must have either one count that is not negative, or only names"
+        ),
+        advice: format!("give {kind} one count, or only names"),
+        edits: Vec::new(),
+    })
 }
 
 fn check_flag_conflict(

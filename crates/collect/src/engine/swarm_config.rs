@@ -11,5 +11,5 @@ pub(crate) async fn read_config(session: &Session, file: &ConfigFile) -> Option<
     let data = base64::engine::general_purpose::STANDARD
         .decode(config["Spec"]["Data"].as_str()?)
         .ok()?;
-    Some((file.path.clone(), String::from_utf8(data).ok()?))
+    Some((file.path.clone(), swarm_facts::encoding::decode(&data).0))
 }

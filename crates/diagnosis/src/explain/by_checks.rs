@@ -1,57 +1,24 @@
 //! Runs the checks on a pasted text. The text is their only fact, and is marked as an excerpt of a log.
 
 use super::paste::{Entry, ORIGIN, Paste};
+use super::time_order::{TimedLog, UNDATED};
 use super::{Advice, ExplainedError};
 use crate::files::diagnosis::blank;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use swarm_catalogue::KnownErrors;
 use swarm_checks::built_in;
 use swarm_facts::log::Extent;
 use swarm_facts::log::{Line, Log, Program};
-use swarm_facts::parse::log::{Reading, read};
-use swarm_facts::{Fact, FactGroup, SignedDuration, Snapshot, Source, Timestamp};
+use swarm_facts::{Fact, FactGroup, Snapshot, Source, Timestamp};
 use swarm_model::{BuiltIn, Check as _, CheckContext, Evidence, Finding, Findings, Risk};
 
 const UNNAMED_HOST: &str = "NODE";
-/// The most hosts of a paste whose lines are judged as a log.
-const MAX_PASTED_HOSTS: usize = 16;
 /// The most hosts of a log file that are judged. [`engine_logs`] returns one extra, so that the caller sees the excess.
 pub(super) const MAX_ENGINES: usize = 64;
 
-/// The timestamp for lines in a text that has none. Checks only compare it, and never print it.
-const UNDATED: Timestamp = Timestamp::constant(1_700_000_000, 0);
-
-/// Reads the paste as a log. A line without a timestamp gets that of the line before it.
-fn parse_dated_lines(paste: &Paste) -> Vec<Line> {
-    // A syslog timestamp has no year, so the parser picks the latest year that puts it before this time.
-    // The margin leaves room for lines after the engine's last one, and for stamps in another time zone.
-    let written = paste
-        .end
-        .and_then(|end| end.checked_add(SignedDuration::from_hours(48)).ok())
-        .unwrap_or(UNDATED);
-    let mut lines = read(
-        ORIGIN,
-        &paste.log,
-        &Reading {
-            written,
-            offset_seconds: 0,
-            since: None,
-        },
-    )
-    .lines;
-
-    let mut last = lines.iter().find_map(|line| line.at).unwrap_or(UNDATED);
-    for line in &mut lines {
-        last = *line.at.get_or_insert(last);
-        line.number += u32::try_from(paste.unread_lines).unwrap_or(0);
-    }
-    lines
-}
-
 /// Runs the checks on the lines of each host, as that host's log.
 pub(super) fn explain_log(paste: &Paste, errors: KnownErrors) -> Vec<ExplainedError> {
-    let lines = parse_dated_lines(paste);
     let entry_at = |number| {
         paste
             .entries
@@ -59,14 +26,12 @@ pub(super) fn explain_log(paste: &Paste, errors: KnownErrors) -> Vec<ExplainedEr
             .find(|entry| entry.numbers.binary_search(&number).is_ok())
     };
 
-    let hosts: BTreeSet<_> = lines.iter().map(|line| &line.host).collect();
+    let mut by_host = BTreeMap::<_, Vec<Line>>::new();
+    for line in &paste.log.lines {
+        by_host.entry(&line.host).or_default().push(line.clone());
+    }
     let mut answers = Vec::new();
-    for host in hosts.into_iter().take(MAX_PASTED_HOSTS) {
-        let host_lines = lines
-            .iter()
-            .filter(|line| line.host == *host)
-            .cloned()
-            .collect();
+    for host_lines in by_host.into_values() {
         for finding in run_log_checks(host_lines, Extent::Pasted, errors) {
             if let Some(entry) = quoted_lines(&finding).find_map(entry_at) {
                 answers.push(answer_from_finding(&finding, entry));
@@ -84,8 +49,8 @@ pub(super) struct PastedLog {
     pub(super) end: Timestamp,
 }
 
-/// One log for each host whose engine wrote some of the paste. `log` is its text, or a longer one that it was taken from.
-pub(super) fn engine_logs(paste: &Paste, log: &str) -> Vec<PastedLog> {
+/// One log for each host whose engine wrote some of the paste.
+pub(super) fn engine_logs(paste: &Paste) -> Vec<PastedLog> {
     let is_from_engine = |line: &Line| line.program == Program::Engine;
     // A line of `docker service logs` comes from a container, even if it has the engine's format.
     let mut outside_services = paste.entries.iter().filter(|entry| entry.service.is_none());
@@ -94,13 +59,7 @@ pub(super) fn engine_logs(paste: &Paste, log: &str) -> Vec<PastedLog> {
     }
 
     let end = paste.end.unwrap_or_else(Timestamp::now);
-    let reading = Reading {
-        written: end,
-        offset_seconds: 0,
-        since: None,
-    };
-    let lines = read(ORIGIN, log, &reading).lines;
-
+    let lines = &paste.log.lines;
     let mut hosts = BTreeSet::from_iter(
         lines
             .iter()
@@ -111,9 +70,8 @@ pub(super) fn engine_logs(paste: &Paste, log: &str) -> Vec<PastedLog> {
         hosts.insert(UNNAMED_HOST);
     }
 
-    // Empty lines stand in for the unread start of the text, so that line numbers stay right.
     let log_of = |host: &str| PastedLog {
-        lines: "\n".repeat(paste.unread_lines) + &without_other_hosts(log, &lines, host),
+        lines: without_other_hosts(&paste.log, host),
         host: host.to_owned(),
         end,
     };
@@ -138,21 +96,14 @@ fn writer_of(line: &Line) -> Option<&str> {
 }
 
 /// Empties the lines that other hosts wrote, so that the rest keep their numbers.
-fn without_other_hosts(log: &str, lines: &[Line], host: &str) -> String {
-    let foreign: BTreeSet<u32> = lines
+fn without_other_hosts(log: &TimedLog, host: &str) -> String {
+    let foreign: BTreeSet<u32> = log
+        .lines
         .iter()
         .filter(|line| writer_of(line).is_some_and(|writer| writer != host))
         .map(|line| line.number)
         .collect();
-
-    let mut kept = String::new();
-    for (text, number) in log.lines().zip(1..) {
-        if !foreign.contains(&number) {
-            kept.push_str(text);
-        }
-        kept.push('\n');
-    }
-    kept
+    log.text_with(|number| !foreign.contains(&number))
 }
 
 /// Runs the checks on a single message, regardless of how often it was logged.

@@ -1,41 +1,42 @@
 //! `explain` for a text: what the messages in a log, in an error or in the output of a command mean.
 //!
-//! `paste` reads the text, `rows` looks its messages up in the catalogue, `by_checks` asks the checks about them, and `order` puts the
+//! `log_text` reads the text, `paste` finds its messages, `rows` looks its messages up in the catalogue, `by_checks` asks the checks about them, and `order` puts the
 //! root cause first. `verdict` makes one result of it for `explain` and `run FILE`. Nothing is stated that the text does not say,
 //! and no step is destructive.
 
 mod by_checks;
 mod journal;
+mod lines;
+mod log_text;
 mod order;
 mod paste;
+mod relevance;
 mod rows;
 mod similar;
+mod time_order;
 mod verdict;
 mod weight;
 
+#[doc(hidden)]
+pub use log_text::LogText;
 #[doc(hidden)]
 pub use verdict::{JudgedText, judge_text};
 
 use crate::policy::Policy;
 use paste::{Entry, Paste};
-use std::borrow::Borrow;
-use std::cmp::Reverse;
 use swarm_catalogue::{ErrorSource, KnownErrors, Meaning, Row};
 use swarm_checks::built_in;
 use swarm_checks::engine::{Known, known_line};
 use swarm_facts::Timestamp;
-use swarm_facts::file::Content;
 use swarm_facts::log::{Level, Line, Program};
 use swarm_model::conditions::{CausalLinks, Layer};
 use swarm_model::{Condition, Effect, Meta, Severity};
 use swarm_terminal::error::ExpectedError;
 
-/// The most different messages that are looked up.
-const MAX_MESSAGES: usize = 400;
+/// One kind of error is listed with at most so many different values.
+const MAX_ANSWERS_OF_A_KIND: usize = 20;
 /// A message that is harmless now and then stops being routine when it occurs this often.
 const MIN_SUSPICIOUS_REPEATS: usize = 3;
-/// The most bytes that these messages have together.
-const MAX_MESSAGE_BYTES: usize = 256 << 10;
 /// The check that names a state file as the reason why dockerd does not start.
 const STATE_DAMAGED_CHECK: &str = "swarm/state-damaged";
 /// The check that reads the last lines of a program.
@@ -50,10 +51,8 @@ pub struct Explained {
     pub routine: usize,
     /// The errors that neither the catalogue nor a check knows.
     pub unknown: Vec<String>,
-    /// How many different messages were not looked up.
-    pub skipped: usize,
-    /// How many lines at the start of a very long text were not read.
-    pub unread_lines: usize,
+    /// What was not read, and why.
+    pub unread: Vec<String>,
     /// Whether a message is cut off.
     pub is_cut: bool,
 }
@@ -92,8 +91,8 @@ pub struct ExplainedError {
     program_level: Option<Level>,
     /// The log level, in any format.
     level: Option<Level>,
-    /// The number of the last line that shows it.
-    last_line: u32,
+    /// When it was last written, as a position in the log.
+    last_turn: Option<usize>,
     last_logged: Option<Timestamp>,
     /// What following its advice does.
     effect: Effect,
@@ -144,7 +143,7 @@ impl ExplainedError {
             assumes_engine_wrote_it: false,
             program_level: entry.program_level,
             level: entry.named_level(),
-            last_line: entry.numbers.last().copied().unwrap_or(1),
+            last_turn: entry.last_turn,
             last_logged: entry.last_logged,
             effect: Effect::Reads,
         }
@@ -172,6 +171,13 @@ impl ExplainedError {
 
     fn claims_engine_is_down(&self) -> bool {
         self.links().shows.contains(&Condition::Engine)
+    }
+
+    /// Whether the engine has ended with it, so that a later start shows it to be over.
+    fn is_of_start(&self) -> bool {
+        self.claims_engine_is_down()
+            || (self.level == Some(Level::Fatal) && self.program_level.is_none())
+            || self.row.and_then(Row::place) == Some(ErrorSource::EngineExit)
     }
 
     fn is_from_registry(&self) -> bool {
@@ -217,25 +223,21 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
     }
     let mut policy = Policy::default();
     policy.catalogue.errors = errors;
-    Ok(judge_text(paste::ORIGIN, &Content::whole(text), &policy)?.explained)
+    let text = LogText::read(text, errors, |_, _| ())
+        .map_err(|error| ExpectedError::usage(error.to_string()))?;
+    Ok(judge_text(paste::ORIGIN, &text, &policy)?.explained)
 }
 
 /// Finds the known errors in a text. `is_engine_log` says whether dockerd wrote some of its lines.
 fn look_up(paste: &Paste, is_engine_log: bool, errors: KnownErrors) -> Explained {
-    let entries = most_important(paste);
-    let skipped = paste.entries.len() - entries.len();
-    let mut explained = Explained {
-        skipped,
-        unread_lines: paste.unread_lines,
-        ..Explained::default()
-    };
+    let mut explained = Explained::default();
 
     let lookup = Lookup {
         errors,
         has_engine_lines: has_engine_lines(paste, errors),
     };
     let mut log_answers = lookup.keep_plausible(by_checks::explain_log(paste, errors));
-    for entry in entries {
+    for entry in &paste.entries {
         let is_about_entry =
             |answer: &mut ExplainedError| entry.numbers.first() == Some(&answer.line);
         let about_entry = log_answers.extract_if(.., is_about_entry).collect();
@@ -243,9 +245,8 @@ fn look_up(paste: &Paste, is_engine_log: bool, errors: KnownErrors) -> Explained
     }
     explained.answers.append(&mut log_answers);
 
-    // Without a clear answer, the message may have been wrapped or only partly copied.
-    if explained.answers.iter().all(|answer| answer.is_vague) {
-        explained.add_wrapped(paste, errors);
+    for run in paste.runs() {
+        explained.add_wrapped(run, errors);
     }
     // A single message that is neither explained nor routine may be a few words out of a known one.
     if let [entry] = paste.entries.as_slice()
@@ -275,31 +276,8 @@ fn look_up(paste: &Paste, is_engine_log: bool, errors: KnownErrors) -> Explained
 /// Whether a line shows that it is from dockerd. Other programs log in the same format.
 fn has_engine_lines(paste: &Paste, errors: KnownErrors) -> bool {
     let is_start = |entry: &Entry| entry.logged.as_ref().is_some_and(Line::is_engine_start);
-    let mut entries = most_important(paste).into_iter();
+    let mut entries = paste.entries.iter();
     entries.any(|entry| is_start(entry) || rows::is_from_engine(entry, errors))
-}
-
-/// As many entries as the budget allows, in the order of the text. The gravest and the latest are kept.
-fn most_important(paste: &Paste) -> Vec<&Entry> {
-    let mut entries: Vec<&Entry> = paste.entries.iter().collect();
-    entries.sort_by_cached_key(|entry| {
-        Reverse((
-            entry.logged.is_some() && entry.level() >= Level::Warning,
-            entry.level(),
-            entry.numbers.last(),
-        ))
-    });
-    let mut entries: Vec<&Entry> = within_budget(entries.into_iter()).collect();
-    entries.sort_by_cached_key(|entry| entry.numbers.first());
-    entries
-}
-
-fn within_budget<E: Borrow<Entry>>(entries: impl Iterator<Item = E>) -> impl Iterator<Item = E> {
-    let mut bytes = 0;
-    entries.take(MAX_MESSAGES).take_while(move |entry| {
-        bytes += entry.borrow().text.len();
-        bytes <= MAX_MESSAGE_BYTES
-    })
 }
 
 /// The settings for looking up all messages of one paste.
@@ -399,7 +377,7 @@ fn best_answers(
 fn is_routine(entry: &Entry, known: Option<&Known>) -> bool {
     match known {
         Some(Known::Routine) => true,
-        Some(Known::RoutineUnlessRepeated) => entry.numbers.len() < MIN_SUSPICIOUS_REPEATS,
+        Some(Known::RoutineUnlessRepeated) => entry.times < MIN_SUSPICIOUS_REPEATS,
         _ => false,
     }
 }
@@ -422,35 +400,28 @@ impl Explained {
         }
     }
 
-    /// Adds the first error that shows only when lines that a terminal has wrapped are joined again.
-    fn add_wrapped(&mut self, paste: &Paste, errors: KnownErrors) {
-        for joined in within_budget(paste.unwrapped()) {
-            let Some(answer) = rows::explain_wrapped(&joined, errors) else {
-                continue;
-            };
-            // Joining adds nothing if a single line that is already explained matches the same row.
-            if paste
-                .entries
-                .iter()
-                .any(|entry| self.has_answer_for(entry) && rows::selects(entry, &answer, errors))
-            {
-                continue;
-            }
-            let parts = paste
-                .entries
-                .iter()
-                .filter(|part| joined.text.contains(&part.text));
-            let quotes: Vec<_> = parts.map(|part| &part.quote).collect();
-            self.unknown.retain(|quote| !quotes.contains(&quote));
-            self.answers.push(answer);
+    /// Adds the error that shows only when lines that a terminal has wrapped are joined again.
+    fn add_wrapped(&mut self, run: &[Entry], errors: KnownErrors) {
+        let is_about =
+            |answer: &ExplainedError, entry: &Entry| entry.numbers.contains(&answer.line);
+        let mut specific = self.answers.iter().filter(|answer| !answer.is_vague);
+        if specific.any(|answer| run.iter().any(|entry| is_about(answer, entry))) {
             return;
         }
-    }
-
-    fn has_answer_for(&self, entry: &Entry) -> bool {
-        self.answers
+        let Some(answer) = Entry::joined(run).and_then(|it| rows::explain_wrapped(&it, errors))
+        else {
+            return;
+        };
+        // Joining adds nothing if a single line matches the same row.
+        if run
             .iter()
-            .any(|answer| entry.numbers.contains(&answer.line))
+            .any(|entry| rows::selects(entry, &answer, errors))
+        {
+            return;
+        }
+        self.unknown
+            .retain(|quote| run.iter().all(|part| part.quote != *quote));
+        self.add_unless_repeated(answer);
     }
 
     /// Drops a vague answer if a specific one has the same id.
@@ -502,7 +473,7 @@ impl Explained {
         // Unlike `Entry::level`, this does not count a line without a level, or any plain text would be an unknown error.
         let is_error = level >= Some(Level::Error) || is_command_error;
         if answers.is_empty() && is_routine {
-            self.routine += entry.numbers.len();
+            self.routine += entry.times;
         } else if answers.is_empty() && is_error {
             self.unknown.push(entry.quote.clone());
         }
@@ -515,10 +486,16 @@ impl Explained {
     }
 
     fn add_unless_repeated(&mut self, answer: ExplainedError) {
-        let mut earlier = self.answers.iter_mut();
-        match earlier.find(|it| it.id() == answer.id() && it.summary == answer.summary) {
+        let row = |it: &ExplainedError| it.row.map(|row| &row.id);
+        let is_of_kind = |it: &&ExplainedError| it.id() == answer.id() && row(it) == row(&answer);
+        let is_full = self.answers.iter().filter(is_of_kind).count() >= MAX_ANSWERS_OF_A_KIND;
+        let is_same = |it: &&mut ExplainedError| {
+            (it.id() == answer.id() && it.summary == answer.summary)
+                || (is_full && is_of_kind(&&**it))
+        };
+        match self.answers.iter_mut().find(is_same) {
             Some(same) => {
-                same.last_line = same.last_line.max(answer.last_line);
+                same.last_turn = same.last_turn.max(answer.last_turn);
                 same.last_logged = same.last_logged.max(answer.last_logged);
             }
             None => self.answers.push(answer),

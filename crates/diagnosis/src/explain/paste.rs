@@ -3,29 +3,42 @@
 //! [`Paste::read`] masks secrets, strips the markup of each line, joins wrapped lines, and then groups the lines into one
 //! [`Entry`] for each distinct message.
 
-use super::journal::join_records;
+use super::lines::MAX_LINE_BYTES;
+use super::log_text::{KeptLine, LogText};
+use super::time_order::TimedLog;
 use regex::Regex;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::sync::LazyLock;
 use swarm_facts::Timestamp;
 use swarm_facts::log::{Level, Line};
-use swarm_facts::parse::log::{Reading, read};
+use swarm_facts::parse::log::{Reading, line_timestamp, read};
 
 /// The name of the paste in evidence.
 pub(super) const ORIGIN: &str = "the text";
-/// The most bytes of a line that are read, also after its wrapped parts are joined.
-const MAX_LINE_BYTES: usize = 16 << 10;
-/// The most lines that are read, from the end.
-const MAX_LINES: usize = 200_000;
 
 /// The most lines that are taken for one wrapped message.
 const MAX_WRAPPED_LINES: usize = 6;
+/// A terminal or an editor wraps no line that is shorter.
+const MIN_WRAPPED_LENGTH: usize = 40;
 /// A part of a message needs this many words to count as an error of its own.
 const MIN_ERROR_WORDS: usize = 4;
 const MAX_INNER_ERRORS: usize = 8;
 /// What the docker command writes before an error of the engine.
 const DAEMON_ERROR_PREFIX: &str = "Error response from daemon: ";
+
+/// How dockerd begins the reason for which it does not start.
+const EXIT_MESSAGES: [&str; 3] = [
+    "failed to start daemon",
+    "failed to start cluster component",
+    "unable to configure the Docker daemon",
+];
+/// Reads a line whose time does not matter.
+pub(super) const UNZONED: Reading = Reading {
+    written: Timestamp::UNIX_EPOCH,
+    offset_seconds: 0,
+    since: None,
+};
 
 /// The ellipsis of a cut column, as it looks in other encodings.
 const GARBLED_ELLIPSES: [&str; 5] = ["â€¦", "â\u{80}¦", "â¦", "ΓÇª", "\u{fffd}"];
@@ -43,14 +56,11 @@ const HTML_ESCAPES: [(&str, &str); 8] = [
 
 /// The lines of a paste.
 pub(super) struct Paste {
-    /// The lines in the forms that the reader of logs knows, without the unread ones.
-    pub(super) log: String,
+    pub(super) log: TimedLog,
     /// Its different messages, in the order in which they first occur.
     pub(super) entries: Vec<Entry>,
     /// The last time that the engine wrote, which has a year and a zone.
     pub(super) end: Option<Timestamp>,
-    /// How many lines at its start were not read.
-    pub(super) unread_lines: usize,
 }
 
 /// One message.
@@ -58,6 +68,10 @@ pub(super) struct Paste {
 pub(super) struct Entry {
     /// The numbers of the lines with this message, from 1.
     pub(super) numbers: Vec<u32>,
+    /// How often the text has it, also in lines that were not kept.
+    pub(super) times: usize,
+    /// When it was last written, as a position in the log.
+    pub(super) last_turn: Option<usize>,
     /// The message with its error, without stamp and columns.
     pub(super) text: String,
     /// The message including what a client library or a CI job has put around it.
@@ -83,6 +97,18 @@ pub(super) struct Entry {
 }
 
 impl Entry {
+    /// The lines of a run as one message.
+    pub(super) fn joined(run: &[Self]) -> Option<Self> {
+        let first = run.first()?;
+        let text = Vec::from_iter(run.iter().map(|entry| entry.text.as_str())).join(" ");
+        Some(Self {
+            context: format!("{} {text}", first.context),
+            quote: text.clone(),
+            text,
+            ..first.clone()
+        })
+    }
+
     /// The message as a log line. Any other text is treated as an error of the engine.
     pub(super) fn to_log_line(&self) -> Option<Line> {
         if let Some(line) = &self.logged {
@@ -225,10 +251,7 @@ impl Patterns {
 
     /// A line without colours, quote marks and table borders of Markdown, and the framing of JSON streams.
     fn strip_markup(&self, line: &str) -> String {
-        let end = (0..=MAX_LINE_BYTES.min(line.len()))
-            .rfind(|at| line.is_char_boundary(*at))
-            .unwrap_or(0);
-        let line = self.colour.replace_all(&line[..end], "");
+        let line = self.colour.replace_all(line, "");
         let line = line
             .trim_start_matches(['>', ' ', '\x1e', '\u{feff}'])
             .trim_matches('`');
@@ -419,76 +442,60 @@ fn unescape_quotes(text: &str) -> String {
 
 /// Parses one log line. A timestamp without a year ends up near 1970, and is dropped.
 fn parse_log_line(text: &str) -> Option<Line> {
-    let reading = Reading {
-        written: Timestamp::UNIX_EPOCH,
-        offset_seconds: 0,
-        since: None,
-    };
-    let mut line = read(ORIGIN, text, &reading).lines.pop()?;
+    let mut line = read(ORIGIN, text, &UNZONED).lines.pop()?;
     const SECONDS_PER_LEAP_YEAR: i64 = 366 * 86_400;
     line.at = line.at.filter(|at| at.as_second() > SECONDS_PER_LEAP_YEAR);
     Some(line)
 }
 
 impl Paste {
-    pub(super) fn read(bytes: &[u8]) -> Result<Self, &'static regex::Error> {
+    pub(super) fn read(text: &LogText) -> Result<Self, &'static regex::Error> {
         static PATTERNS: LazyLock<Result<Patterns, regex::Error>> = LazyLock::new(Patterns::new);
         let patterns = PATTERNS.as_ref()?;
-        let text = swarm_facts::encoding::decode(bytes).0.replace("\r\n", "\n");
-        let start = text
-            .rmatch_indices(['\n', '\r'])
-            .nth(MAX_LINES)
-            .map_or(0, |(at, _)| at + 1);
-        let unread_lines = text[..start].matches(['\n', '\r']).count();
-        let first_number = u32::try_from(unread_lines + 1).unwrap_or(1);
-        let text = swarm_redaction::redact_output(&text[start..]);
+        // A secret may be named in one line, and repeated in another.
+        let whole = Vec::from_iter(text.lines.iter().map(|line| line.text.as_str())).join("\n");
+        let masked = swarm_redaction::redact_output(&whole);
 
-        let mut lines: Vec<String> = text
-            .split(['\n', '\r'])
-            .map(|line| patterns.strip_markup(line))
-            .collect();
-        join_records(&mut lines);
+        let is_setting = |number| text.settings.iter().any(|range| range.contains(&number));
+        let lines = text.lines.iter().zip(masked.split('\n'));
+        let lines = lines.filter(|(line, _)| !is_setting(line.number));
+        let mut lines = Vec::from_iter(lines.map(|(line, masked)| KeptLine {
+            text: patterns.strip_markup(masked),
+            ..*line
+        }));
         join_wrapped(&mut lines, patterns);
 
-        let (mut entries, end) = parse_entries(&mut lines, first_number, patterns);
+        let (mut entries, end) = parse_entries(&mut lines, patterns);
         mark_nodes_listed_twice(&mut entries, &lines);
-        Ok(Self {
-            log: lines.join("\n"),
-            entries,
-            end,
-            unread_lines,
-        })
+        let log = TimedLog::of(lines, end);
+        for entry in &mut entries {
+            entry.last_turn = entry.numbers.iter().filter_map(|it| log.turn_of(*it)).max();
+        }
+        Ok(Self { log, entries, end })
     }
 
-    /// Joins each short run of plain lines into one message, in case a terminal has wrapped it.
-    pub(super) fn unwrapped(&self) -> impl Iterator<Item = Entry> {
-        let runs = self
-            .entries
-            .split(|entry| entry.logged.is_some() || entry.service.is_some());
-        runs.filter(|run| (2..=MAX_WRAPPED_LINES).contains(&run.len()))
-            .map(|run| {
-                let text = run
-                    .iter()
-                    .map(|entry| entry.text.as_str())
-                    .collect::<Vec<_>>()
-                    .join(" ");
-                let context = format!("{} {text}", run[0].context);
-                Entry {
-                    quote: text.clone(),
-                    text,
-                    context,
-                    ..run[0].clone()
-                }
+    /// The runs of plain lines that a terminal may have wrapped. A longer run gives each three of its lines.
+    pub(super) fn runs(&self) -> impl Iterator<Item = &[Entry]> {
+        const LINES_OF_LONGER_RUN: usize = 3;
+        let is_plain = |entry: &Entry| entry.logged.is_none() && entry.service.is_none();
+        let runs = self.entries.chunk_by(move |before, entry| {
+            // Some editors put an empty line between the parts.
+            let is_next = entry.numbers.first().copied() <= before.numbers.first().map(|it| it + 2);
+            is_plain(before) && is_plain(entry) && is_next
+        });
+        runs.filter(|run| run.len() > 1).flat_map(|run| {
+            let is_short = run.len() <= MAX_WRAPPED_LINES;
+            run.windows(if is_short {
+                run.len()
+            } else {
+                LINES_OF_LONGER_RUN
             })
+        })
     }
 }
 
 /// Groups the lines into distinct messages, and blanks the prompts. Also returns the engine's last timestamp.
-fn parse_entries(
-    lines: &mut [String],
-    first_number: u32,
-    patterns: &Patterns,
-) -> (Vec<Entry>, Option<Timestamp>) {
+fn parse_entries(lines: &mut [KeptLine], patterns: &Patterns) -> (Vec<Entry>, Option<Timestamp>) {
     let mut entries: Vec<Entry> = Vec::new();
     let mut index_by_shape: HashMap<String, usize> = HashMap::new();
     let mut end = None;
@@ -496,7 +503,12 @@ fn parse_entries(
     let mut in_foreign_message = false;
     let mut in_journalctl_note = false;
 
-    for (line, number) in lines.iter_mut().zip(first_number..) {
+    for KeptLine {
+        number,
+        times,
+        text: line,
+    } in lines
+    {
         if let Some(typed) = patterns.parse_command(line) {
             command = typed;
             line.clear();
@@ -526,7 +538,8 @@ fn parse_entries(
             entries.push(entry);
         }
         entries[index].last_logged = entries[index].last_logged.max(logged);
-        entries[index].numbers.push(number);
+        entries[index].numbers.push(*number);
+        entries[index].times += *times as usize;
     }
     (entries, end)
 }
@@ -535,10 +548,10 @@ fn is_sentence(text: &str) -> bool {
     !text.starts_with(char::is_lowercase) && text.contains(char::is_lowercase)
 }
 
-fn mark_nodes_listed_twice(entries: &mut [Entry], lines: &[String]) {
+fn mark_nodes_listed_twice(entries: &mut [Entry], lines: &[KeptLine]) {
     let ready: HashSet<&str> = lines
         .iter()
-        .filter_map(|line| parse_node_row(line))
+        .filter_map(|line| parse_node_row(&line.text))
         .filter(|(_, status)| *status == "Ready")
         .map(|(name, _)| name)
         .collect();
@@ -568,18 +581,45 @@ fn unquoted(text: &str) -> &str {
     inner.filter(|inner| !is_pair(inner)).unwrap_or(text)
 }
 
-/// Joins log lines that a terminal has wrapped. The continuation lines become empty, so line numbers stay the same.
-fn join_wrapped(lines: &mut [String], patterns: &Patterns) {
+/// Joins log lines that a terminal has wrapped. The continuation lines become empty.
+fn join_wrapped(lines: &mut [KeptLine], patterns: &Patterns) {
     let mut first = 0;
     for index in 1..lines.len() {
-        if continues(&lines[first], &lines[index], patterns) {
-            let rest = std::mem::take(&mut lines[index]);
-            let space = if starts_with_field(&rest) { " " } else { "" };
-            lines[first].extend([space, &rest]);
+        let is_next = lines[index].number == lines[index - 1].number + 1;
+        let (before, line) = (&lines[first].text, &lines[index].text);
+        let space = if !is_next {
+            None
+        } else if continues(before, line, patterns) {
+            Some(if starts_with_field(line) { " " } else { "" })
         } else {
-            first = index;
+            continues_exit_message(before, line, patterns).then_some(" ")
+        };
+        match space {
+            Some(space) => {
+                let rest = std::mem::take(&mut lines[index].text);
+                if !space.is_empty() {
+                    let length = lines[first].text.trim_end().len();
+                    lines[first].text.truncate(length);
+                }
+                lines[first].text.extend([space, &rest]);
+            }
+            None => first = index,
         }
     }
+}
+
+/// dockerd ends with a single line, in which each cause follows a colon.
+fn continues_exit_message(before: &str, line: &str, patterns: &Patterns) -> bool {
+    let is_open = before.trim_end().ends_with(':')
+        || before.matches('(').count() > before.matches(')').count();
+    let begins_sentence = line.starts_with(char::is_uppercase) && !is_open;
+    (MIN_WRAPPED_LENGTH..MAX_LINE_BYTES).contains(&before.len())
+        && !line.is_empty()
+        && !begins_sentence
+        && EXIT_MESSAGES.iter().any(|words| before.contains(words))
+        && !EXIT_MESSAGES.iter().any(|words| line.starts_with(words))
+        && !starts_new_message(line, patterns)
+        && line_timestamp(line, &UNZONED).is_none()
 }
 
 fn continues(before: &str, line: &str, patterns: &Patterns) -> bool {

@@ -5,14 +5,12 @@
 
 use super::by_checks::{MAX_ENGINES, PastedLog, answer_from_finding, engine_logs};
 use super::paste::{Entry, Paste};
-use super::{Explained, ExplainedError, has_engine_lines, look_up, order};
-use crate::files::diagnosis::{bundle_with, combine, judge_file, judge_results};
+use super::{Explained, ExplainedError, LogText, has_engine_lines, look_up, order};
+use crate::files::diagnosis::{bundle_with, combine, judge_file_after, judge_results};
 use crate::judge::{Cause, Diagnosis, Extent, Outcome};
 use crate::policy::Policy;
-use std::borrow::Cow;
 use swarm_facts::artifact::EngineLog;
-use swarm_facts::file::{Content, Coverage};
-use swarm_facts::{FactGroup, Source};
+use swarm_facts::{Fact, FactGroup, Snapshot, Source};
 use swarm_model::{
     Check, Condition, Effect, Evidence, Finding, Findings, Remedy, Severity, Step, Subject, Target,
 };
@@ -32,42 +30,37 @@ pub struct JudgedText {
 /// If too many hosts wrote the text.
 pub fn judge_text(
     name: &str,
-    content: &Content,
+    text: &LogText,
     policy: &Policy,
 ) -> Result<JudgedText, ExpectedError> {
-    let (paste, logs) = read(content)?;
+    let paste = Paste::read(text)
+        .map_err(|error| ExpectedError::usage(format!("a bug in swarm-doctor: {error}")))?;
+    let logs = engine_logs(&paste);
     if logs.len() > MAX_ENGINES {
         return Err(ExpectedError::usage(format!(
             "{name} has the lines of more than {MAX_ENGINES} engines; select those of a few hosts with grep"
         )));
     }
-    let origin = match content.coverage {
-        Coverage::Whole => name.to_owned(),
-        Coverage::EngineLines | Coverage::End => format!("{name} (excerpt)"),
-    };
 
     let mut explained = look_up(&paste, !logs.is_empty(), policy.catalogue.errors);
+    explained.unread.clone_from(&text.unread);
     let is_from_dockerd = !logs.is_empty() && has_engine_lines(&paste, policy.catalogue.errors);
-    let judge = |log| judge_engine_log(&origin, log, is_from_dockerd, policy);
+    let judge = |log| judge_engine_log(name, log, &paste, is_from_dockerd, policy);
     let of_engines = logs.into_iter().map(judge).reduce(combine);
     if let Some(of_engines) = &of_engines {
         adopt_findings(&mut explained.answers, of_engines, &paste);
     }
 
-    let diagnosis =
-        add_known_errors(of_engines, &explained.answers, &origin, policy).map(|judged| {
-            let mut output = judged.output;
-            output.add_pasted(quoted_output(&paste, &explained.answers));
-            let mut notes = judged.notes;
-            notes.extend(notes_on_unread(&explained, name));
-            Diagnosis {
-                findings: arranged_like(&explained.answers, judged.findings),
-                extent: Extent::Files(vec![name.to_owned()]),
-                notes,
-                output,
-                ..judged
-            }
-        });
+    let diagnosis = add_known_errors(of_engines, &explained.answers, name, policy).map(|judged| {
+        let mut output = judged.output;
+        output.add_pasted(quoted_output(&paste, &explained.answers));
+        Diagnosis {
+            findings: arranged_like(&explained.answers, judged.findings),
+            extent: Extent::Files(vec![name.to_owned()]),
+            output,
+            ..judged
+        }
+    });
     Ok(JudgedText {
         explained,
         diagnosis,
@@ -91,38 +84,11 @@ fn quoted_output<'a>(paste: &'a Paste, answers: &[ExplainedError]) -> Vec<&'a St
     quoted
 }
 
-fn read(content: &Content) -> Result<(Paste, Vec<PastedLog>), ExpectedError> {
-    let is_excerpt = content.coverage == Coverage::EngineLines;
-    let text = if is_excerpt {
-        Cow::Owned(without_chatter(&String::from_utf8_lossy(&content.bytes)).into_bytes())
-    } else {
-        Cow::Borrowed(&content.bytes)
-    };
-    let paste = Paste::read(&text)
-        .map_err(|error| ExpectedError::usage(format!("a bug in swarm-doctor: {error}")))?;
-
-    // The lines of an excerpt have no markup, so the checks can take all of them as they are.
-    let logs = if is_excerpt {
-        engine_logs(&paste, &String::from_utf8_lossy(&content.bytes))
-    } else {
-        engine_logs(&paste, &paste.log)
-    };
-    Ok((paste, logs))
-}
-
-/// Keeps only the first and the last line of each kind, because looking a line up costs far more than reading it. The others become
-/// empty, so that line numbers stay right.
-fn without_chatter(log: &str) -> String {
-    let lines = Vec::from_iter(log.lines());
-    let kept = swarm_facts::parse::log::first_and_last_of_each_kind(&lines);
-    let lines = lines.iter().enumerate();
-    Vec::from_iter(lines.map(|(at, line)| if kept.contains(&at) { *line } else { "" })).join("\n")
-}
-
 /// Unless the log `is_from_dockerd`, its last words may be those of any program, and do not show that the engine is down.
 fn judge_engine_log(
     origin: &str,
     log: PastedLog,
+    paste: &Paste,
     is_from_dockerd: bool,
     policy: &Policy,
 ) -> Diagnosis {
@@ -132,7 +98,14 @@ fn judge_engine_log(
         .map(|check| check as &dyn Check);
     let mut bundle = bundle_with::<EngineLog>(origin, log.lines.into_bytes(), log.end);
     bundle.manifest.host = log.host.as_str().into();
-    judge_file(origin, bundle, checks, SCOPE, policy)
+    let restore_numbers = |snapshot: &mut Snapshot| {
+        for host in &mut snapshot.hosts {
+            if let Fact::Seen(log) = &mut host.log {
+                paste.log.restore_numbers(&mut log.value);
+            }
+        }
+    };
+    judge_file_after(restore_numbers, origin, bundle, checks, SCOPE, policy)
 }
 
 /// Gives each root cause that the checks found an answer with its severity, because the checks have seen the whole log.
@@ -320,18 +293,4 @@ fn is_same(answer: &ExplainedError, finding: &Finding) -> bool {
         Some(check) => check.id == finding.check,
         None => finding.evidence().iter().any(quotes_its_line),
     }
-}
-
-fn notes_on_unread(explained: &Explained, name: &str) -> Vec<String> {
-    let Explained {
-        unread_lines,
-        skipped,
-        ..
-    } = explained;
-    let unread = (*unread_lines > 0)
-        .then(|| format!("the first {unread_lines} lines of {name} were not read"));
-    let skipped = (*skipped > 0).then(|| {
-        format!("{skipped} messages of {name}, of lower level or greater age, were not looked up")
-    });
-    unread.into_iter().chain(skipped).collect()
 }

@@ -1,11 +1,11 @@
 //! Makes the diagnosis of a file, with the same policy and root causes as that of a node.
 
-use crate::judge::{Diagnosis, ExaminedHost, Extent, run_checks};
+use crate::judge::{Diagnosis, ExaminedHost, Extent, Outcome, run_checks};
 use crate::policy::Policy;
 use swarm_facts::artifact::Artifact;
 use swarm_facts::bundle::{self, ArtifactStatus, Bundle, Manifest};
-use swarm_facts::{FactGroup, GapReason, Timestamp, Vantage};
-use swarm_model::{Check, CheckContext, Findings, Meta};
+use swarm_facts::{FactGroup, Gap, GapReason, Snapshot, Source, Timestamp, Vantage};
+use swarm_model::{Check, CheckContext, Findings, Meta, Subject};
 
 /// Adds the diagnosis of one more file.
 pub fn combine(mut combined: Diagnosis, next: Diagnosis) -> Diagnosis {
@@ -40,6 +40,37 @@ pub fn combine(mut combined: Diagnosis, next: Diagnosis) -> Diagnosis {
     combined.collected.extend(next.collected);
     combined.output.extend(next.output);
     combined
+}
+
+/// Keeps a file from passing if a part of it was not read. Beside an error, the reasons are only notes.
+pub fn with_unread(
+    mut diagnosis: Diagnosis,
+    path: &str,
+    reasons: &[String],
+    policy: &Policy,
+) -> Diagnosis {
+    if reasons.is_empty() || diagnosis.outcome() == Outcome::Unhealthy {
+        let notes = reasons.iter().map(|reason| format!("{path}: {reason}"));
+        diagnosis.notes.extend(notes);
+        return diagnosis;
+    }
+
+    let mut out = Findings::new(swarm_checks::service::UNEXPLAINED_FAILURE);
+    for what in reasons.iter().cloned() {
+        let source = Source {
+            need: FactGroup::EngineLog,
+            artifact: String::new(),
+            origin: path.to_owned(),
+        };
+        let why = GapReason::Undecidable { what };
+        out.inconclusive(Subject::Node(path.into()), Gap { source, why });
+    }
+    let gaps = Diagnosis {
+        notes: Vec::new(),
+        extent: Extent::Files(Vec::new()),
+        ..judge_results(path, vec![out], "", policy)
+    };
+    combine(diagnosis, gaps)
 }
 
 /// A bundle without facts.
@@ -91,13 +122,29 @@ pub(crate) fn bundle_with<A: Artifact>(path: &str, content: Vec<u8>, taken: Time
 /// Runs checks on the bundle of a file. `scope` says what they look for, and what they cannot see.
 pub(crate) fn judge_file<'c>(
     path: &str,
+    bundle: Bundle,
+    checks: impl Iterator<Item = &'c dyn Check>,
+    scope: &str,
+    policy: &Policy,
+) -> Diagnosis {
+    judge_file_after(|_| (), path, bundle, checks, scope, policy)
+}
+
+/// Like [`judge_file`], after a correction of the facts.
+pub(crate) fn judge_file_after<'c>(
+    correct: impl FnOnce(&mut Snapshot),
+    path: &str,
     mut bundle: Bundle,
     checks: impl Iterator<Item = &'c dyn Check>,
     scope: &str,
     policy: &Policy,
 ) -> Diagnosis {
     bundle.set_vantage(Vantage::File);
-    let ExaminedHost { snapshot, manifest } = ExaminedHost::collected(bundle);
+    let ExaminedHost {
+        mut snapshot,
+        manifest,
+    } = ExaminedHost::collected(bundle);
+    correct(&mut snapshot);
 
     let mut diagnosis = run_checks(checks, &snapshot, &manifest, policy);
     diagnosis.extent = Extent::Files(vec![path.to_owned()]);

@@ -1,127 +1,152 @@
-//! Recognises a file by its content, and only as a last resort by its name.
+//! Reads a file of the user. A file of settings is taken whole, and any other is a text that may hold blocks of them.
 
-use super::framing::find_settings;
-use super::kind::FileKind;
-use std::ops::Range;
+use super::blocks::Splitter;
+use super::kind::{FileKind, Named, has_nifi_property};
+use crate::explain::LogText;
+use std::io::{self, Read};
+use std::ops::{Range, RangeInclusive};
 use std::path::Path;
+use swarm_catalogue::KnownErrors;
 use swarm_facts::encoding::{decode, unix_lines};
-use swarm_facts::file::{Content, Coverage};
 use swarm_terminal::error::ExpectedError;
 
-const MAX_SETTINGS_BYTES: usize = 1 << 20;
-/// Docker reads a file with such a name as it is, so any other text in it is a flaw.
-const OWN_EXTENSIONS: [&str; 3] = ["json", "yml", "yaml"];
+pub(super) const MAX_SETTINGS_BYTES: usize = 1 << 20;
+const SAVE_AS_UTF8: &str = "has zero bytes, so it is no text in UTF-8, or in UTF-16 with a byte order mark; save it as UTF-8";
 
-/// A file of the user, or standard input. It holds settings, or a text such as a log, or both.
+/// A file of the user, or standard input.
 #[derive(Clone, Debug)]
 pub struct UserFile {
     /// How messages and reports call it.
     pub name: String,
-    pub settings: Option<Settings>,
-    /// All that is not part of the settings. Their lines are empty here.
-    pub text: Option<Content>,
-    /// What was not read as the user may expect.
-    pub notes: Vec<String>,
+    pub settings: Vec<Settings>,
+    /// `None` for a file of settings.
+    pub text: Option<LogText>,
 }
 
 #[derive(Clone, Debug)]
 pub struct Settings {
     pub kind: FileKind,
-    /// The lines of a text before them are empty, so that line numbers stay right.
+    /// In a text, empty lines stand for those above them, so that line numbers stay right.
     pub bytes: Vec<u8>,
-    /// Whether these are the bytes of the file, which docker would read too.
-    pub is_whole_file: bool,
+    /// Where they are in a text. `None` if they are the bytes of the file, which docker would read too.
+    pub lines: Option<RangeInclusive<u32>>,
+}
+
+/// What a file is if neither its name nor a parser tells.
+#[derive(Clone, Copy)]
+pub enum Otherwise {
+    Stack,
+    /// A text, in which these errors are looked for.
+    Text(KnownErrors),
 }
 
 impl UserFile {
     /// # Errors
-    /// If the file is empty, is not a text, or holds too many settings.
-    pub fn recognise(path: &Path, content: Content) -> Result<Self, ExpectedError> {
+    /// If the file cannot be read, is empty or an archive, or holds too many settings.
+    pub fn read(
+        path: &Path,
+        mut from: impl Read,
+        otherwise: Otherwise,
+    ) -> Result<Self, ExpectedError> {
         let name = match path.to_string_lossy() {
             dash if dash == "-" => swarm_facts::stack::STANDARD_INPUT.to_owned(),
             name => name.into_owned(),
         };
         let refuse = |why: &str| Err(ExpectedError::usage(format!("{name} {why}")));
-        if let Some(why) = describe_archive(&content.bytes) {
+        let unreadable = |error| Self::unreadable(path, &error);
+
+        let mut start = Vec::new();
+        let mut limited = from.by_ref().take(MAX_SETTINGS_BYTES as u64 + 1);
+        limited.read_to_end(&mut start).map_err(unreadable)?;
+        if let Some(why) = describe_archive(&start) {
             return refuse(why);
         }
+        let is_whole = start.len() <= MAX_SETTINGS_BYTES;
+        let text = unix_lines(&decode(&start).0);
+        // dockerd accepts an empty file.
+        if is_whole && text.trim().is_empty() && !path.ends_with("daemon.json") {
+            return refuse("is empty");
+        }
 
-        let text = unix_lines(&decode(&content.bytes).0);
-        let lines = Vec::from_iter(text.lines());
-        let found = match content.coverage {
-            Coverage::Whole => locate_settings(path, &text, &lines),
-            Coverage::EngineLines | Coverage::End => None,
+        let named = Named::of(path);
+        let kind = match named {
+            _ if is_whole => named.kind(&text),
+            Named::Settings(kind) => Some(kind),
+            _ => None,
         };
-        match found {
-            Some(_) if content.bytes.len() > MAX_SETTINGS_BYTES => {
-                refuse("is larger than 1 MiB, which is the limit for settings")
+        let kind = match (kind, otherwise) {
+            (Some(kind), _) => kind,
+            (None, Otherwise::Stack) => FileKind::Stack,
+            (None, Otherwise::Text(errors)) => {
+                return Self::of_text(name.clone(), start.chain(from), errors).map_err(unreadable);
             }
-            Some((kind, range)) if range.len() == lines.len() => Ok(Self {
-                name,
-                settings: Some(Settings {
-                    kind,
-                    is_whole_file: !content.was_packed,
-                    bytes: content.bytes,
-                }),
-                text: None,
-                notes: Vec::new(),
-            }),
-            Some((kind, range)) => Ok(Self::split(name, kind, &lines, range)),
-            None if text.trim().is_empty() => refuse("is empty"),
-            None => Ok(Self {
-                notes: Vec::from_iter(note_on_excerpt(&name, content.coverage)),
-                name,
-                settings: None,
-                text: Some(content),
-            }),
-        }
-    }
-
-    fn split(name: String, kind: FileKind, lines: &[&str], settings: Range<usize>) -> Self {
-        let keep = |is_inside: bool| {
-            let numbered = lines.iter().enumerate();
-            let kept = numbered.map(|(at, line)| {
-                if settings.contains(&at) == is_inside {
-                    *line
-                } else {
-                    ""
-                }
-            });
-            Vec::from_iter(kept).join("\n") + "\n"
         };
-        let note = format!(
-            "only the lines {} to {} of {name} were read as settings; the text around them must not be in the real file",
-            settings.start + 1,
-            settings.end
-        );
-        Self {
-            settings: Some(Settings {
-                kind,
-                bytes: keep(true).into_bytes(),
-                is_whole_file: false,
+        match kind {
+            _ if !is_whole => refuse("is larger than 1 MiB, which is the limit for settings"),
+            // The checks of the other kinds say what Docker makes of such bytes.
+            FileKind::Hosts | FileKind::NifiProperties if text.contains('\0') => {
+                refuse(SAVE_AS_UTF8)
+            }
+            FileKind::NifiProperties if !has_nifi_property(&text) => {
+                refuse("has no property of NiFi")
+            }
+            _ => Ok(Self {
+                name,
+                settings: vec![Settings {
+                    kind,
+                    bytes: start,
+                    lines: None,
+                }],
+                text: None,
             }),
-            text: Some(Content::whole(keep(false))),
-            notes: vec![note],
-            name,
         }
     }
-}
 
-fn locate_settings(path: &Path, text: &str, lines: &[&str]) -> Option<(FileKind, Range<usize>)> {
-    let all = 0..lines.len();
-    // dockerd would read a file of this name, however damaged it is.
-    let by_name = path.file_name().is_some_and(|name| name == "daemon.json");
-    let whole = FileKind::of_text(text).or(by_name.then_some(FileKind::DaemonJson));
-    let is_read_as_it_is = path
-        .extension()
-        .is_some_and(|extension| OWN_EXTENSIONS.iter().any(|own| extension == *own));
+    fn of_text(name: String, from: impl Read, errors: KnownErrors) -> io::Result<Self> {
+        let mut splitter = Splitter::default();
+        let mut text = LogText::read(from, errors, |number, line| splitter.add(number, line))?;
+        let blocks = splitter.finish();
+        text.settings = blocks.parsed;
+        text.unread.extend(blocks.unread);
+        Ok(Self {
+            name,
+            settings: blocks.settings,
+            text: Some(text),
+        })
+    }
 
-    match whole {
-        // These ignore a line that they do not understand.
-        Some(kind @ (FileKind::NifiProperties | FileKind::Hosts)) => Some((kind, all)),
-        _ if text.len() > MAX_SETTINGS_BYTES => Some((whole?, all)),
-        Some(kind) if is_read_as_it_is => Some((kind, all)),
-        _ => find_settings(lines).or(whole.map(|kind| (kind, all))),
+    /// What was not read, and why.
+    pub fn unread(&self) -> &[String] {
+        self.text.as_ref().map_or(&[], |text| &text.unread)
+    }
+
+    /// The error for a file in which nothing is known.
+    pub fn unknown(&self) -> ExpectedError {
+        let name = &self.name;
+        ExpectedError::usage(match self.unread() {
+            _ if self.text.as_ref().is_some_and(LogText::has_zeros) => {
+                format!("{name} {SAVE_AS_UTF8}")
+            }
+            [] => format!(
+                "{name} is not a daemon.json, a nifi.properties, a hosts file or a stack, and has no log line of dockerd and no known \
+                 error; settings inside a text have to stand between two lines of ```"
+            ),
+            reasons => format!("{name} cannot be judged: {}", reasons.join("; ")),
+        })
+    }
+
+    pub fn unreadable(path: &Path, error: &io::Error) -> ExpectedError {
+        use io::ErrorKind::{InvalidData, InvalidInput, IsADirectory, UnexpectedEof};
+        let shown = path.display();
+        match error.kind() {
+            IsADirectory => ExpectedError::usage(format!(
+                "{shown} is a folder; name the files in it, or use --root for a copy of a host"
+            )),
+            UnexpectedEof | InvalidData | InvalidInput => ExpectedError::usage(format!(
+                "cannot unpack {shown}: it is cut off or damaged ({error})"
+            )),
+            _ => ExpectedError::file("read", path, error),
+        }
     }
 }
 
@@ -137,15 +162,4 @@ fn describe_archive(bytes: &[u8]) -> Option<&'static str> {
     } else {
         None
     }
-}
-
-fn note_on_excerpt(name: &str, coverage: Coverage) -> Option<String> {
-    let part = match coverage {
-        Coverage::Whole => return None,
-        Coverage::EngineLines => "the recent lines of dockerd and the kernel",
-        Coverage::End => "its last 1 MiB",
-    };
-    Some(format!(
-        "{name} is larger than 16 MiB, so only {part} were read, and line numbers count only these"
-    ))
 }

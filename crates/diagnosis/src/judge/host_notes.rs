@@ -120,7 +120,7 @@ fn time_spread(profiles: &[HostSummary]) -> Option<String> {
 
     Some(format!(
         "they were taken {} apart, {} at {} and {} at {}: what changed in between looks like a contradiction",
-        format_duration(seconds),
+        swarm_terminal::text::duration(u64::try_from(seconds / 60 * 60_000).unwrap_or(0)),
         first.host,
         format_time(first.taken),
         last.host,
@@ -192,15 +192,4 @@ fn list_names(names: &[&str]) -> String {
 
 fn format_time(time: Timestamp) -> String {
     time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
-}
-
-fn format_duration(seconds: i64) -> String {
-    const HOUR: i64 = 3_600;
-    const DAY: i64 = 24 * HOUR;
-    const TWO_DAYS: i64 = 2 * DAY;
-    match seconds {
-        ..HOUR => format!("{} min", seconds / 60),
-        HOUR..TWO_DAYS => format!("{} h {} min", seconds / HOUR, seconds % HOUR / 60),
-        _ => format!("{} days", seconds / DAY),
-    }
 }

@@ -239,10 +239,9 @@ impl Selection {
 impl Chosen {
     fn add_word(&mut self, word: &str, catalogue: &Catalogue) -> Result<(), String> {
         if let Some(excluded) = word.strip_prefix('!') {
-            self.excluded.extend(checks_named(
-                current_check_id(excluded, catalogue, &mut self.notices),
-                catalogue,
-            )?);
+            let id = current_check_id(excluded, catalogue, &mut self.notices);
+            self.excluded
+                .extend(unless_unreadable(checks_named(id, catalogue), catalogue)?);
             return Ok(());
         }
 
@@ -260,7 +259,10 @@ impl Chosen {
             Err(_) if topic.is_some() => {
                 search_checks(word, catalogue, &mut BTreeSet::new()).unwrap_or_default()
             }
-            Err(error) => search_checks(word, catalogue, &mut self.notices).ok_or(error)?,
+            Err(error) => unless_unreadable(
+                search_checks(word, catalogue, &mut self.notices).ok_or(error),
+                catalogue,
+            )?,
         };
         self.asked.extend(checks);
         Ok(())
@@ -314,6 +316,17 @@ impl Chosen {
         !self.excluded.contains(check)
             && !self.asked.contains(check)
             && self.possible_causes.insert(check)
+    }
+}
+
+/// A word that selects nothing may be the id or the category of a rule that cannot be read. The run is incomplete then anyway.
+fn unless_unreadable(
+    selected: Result<Vec<&'static str>, String>,
+    catalogue: &Catalogue,
+) -> Result<Vec<&'static str>, String> {
+    match selected {
+        Err(_) if !catalogue.unreadable_rules().is_empty() => Ok(Vec::new()),
+        selected => selected,
     }
 }
 

@@ -155,12 +155,8 @@ pub(super) fn property_leaves(
     wanted: &dyn Fn(&str) -> bool,
 ) -> Vec<Leaf> {
     let mut leaves = Vec::new();
-    for (index, line) in text.lines().map(str::trim).enumerate() {
-        // In Java's properties files, `!` starts a comment too.
-        if line.is_empty() || line.starts_with(['#', '!']) {
-            continue;
-        }
-
+    for (index, line) in logical_lines(text) {
+        let line = &*line;
         let separator = line.find('=').into_iter().chain(line.find(": ")).min();
         let (name, value) = match (separator, line.split_once(char::is_whitespace)) {
             (Some(separator), _) => (&line[..separator], &line[separator + 1..]),
@@ -181,6 +177,28 @@ pub(super) fn property_leaves(
         });
     }
     leaves
+}
+
+/// The entries of a properties file, each with the index of its first line. A backslash at the end of a line continues it.
+pub fn logical_lines(text: &str) -> impl Iterator<Item = (usize, String)> {
+    let mut lines = text.lines().map(str::trim).enumerate();
+    std::iter::from_fn(move || {
+        // In Java's properties files, `!` starts a comment too.
+        let (index, first) = lines.find(|(_, it)| !it.is_empty() && !it.starts_with(['#', '!']))?;
+        let mut entry = first.to_owned();
+        while entry
+            .bytes()
+            .rev()
+            .take_while(|byte| *byte == b'\\')
+            .count()
+            % 2
+            == 1
+        {
+            entry.pop();
+            entry.extend(lines.next().map(|(_, line)| line));
+        }
+        Some((index, entry))
+    })
 }
 
 fn unquote(text: &str) -> String {

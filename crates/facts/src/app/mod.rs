@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 pub use answers::{ClusterNode, Membership};
+pub use config_files::logical_lines;
 pub use nifi::{NifiPurpose, nifi_property, nifi_variable, nifi_web_host_variable};
 pub use program::{
     Addressing, Config, Endpoint, HostCheck, HostSetting, Malformed, PROGRAMS, Program,

@@ -176,6 +176,9 @@ pub struct Surroundings {
     /// The sizes of the files of secrets and configs, and of other files that were too large to be read, in bytes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub sizes: BTreeMap<String, u64>,
+    /// How many mounted files were not read, because there are more than [`MAX_FILES`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unread_files: Option<usize>,
     /// Whether this host resolves the NFS and CIFS servers of the volumes; absent if it was not tried.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub servers: BTreeMap<String, bool>,
@@ -195,6 +198,9 @@ pub struct Surroundings {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub offline: bool,
 }
+
+/// The most mounted files of a stack that are read.
+pub const MAX_FILES: usize = 1_000;
 
 /// The variable that stands in a redacted file for a password hash with single dollars, which docker reads as variables.
 pub const SINGLE_DOLLAR_HASH: &str = "SINGLE_DOLLAR_HASH";
@@ -318,8 +324,32 @@ pub struct Compose {
     pub refused_before: Vec<WithLine<(u32, String)>>,
     /// The keys that stand twice in one mapping, which docker refuses from 28 on.
     pub repeated: Vec<WithLine<String>>,
+    /// The keys whose value YAML reads as a tag or an anchor, because it begins with `!` or `&`.
+    pub swallowed: Vec<WithLine<String>>,
     /// The variables it names.
     pub variables: Vec<Variable>,
+}
+
+impl Compose {
+    /// The bind mounts and the configs of a service, as pairs of the source that the file writes and the path in the container.
+    pub fn given_files<'a>(
+        &'a self,
+        service: &'a StackService,
+    ) -> impl Iterator<Item = (&'a str, &'a str)> {
+        let binds = service
+            .mounts
+            .iter()
+            .map(|mount| &mount.value)
+            .filter(|mount| mount.bind);
+        let configs = service.config_targets.iter().filter_map(|(name, target)| {
+            let mut configs = self.resources.iter().filter(|it| it.kind == Kind::Config);
+            let file = configs.find(|it| it.key.value == *name)?.file.as_ref()?;
+            Some((file.value.as_str(), target.as_str()))
+        });
+        binds
+            .map(|mount| (mount.source.as_str(), mount.target.as_str()))
+            .chain(configs)
+    }
 }
 
 /// A `$NAME` in the file.
@@ -447,6 +477,8 @@ pub struct StackService {
     pub uses: Vec<(Kind, WithLine<String>)>,
     /// The paths that it gives its configs.
     pub config_paths: Vec<WithLine<String>>,
+    /// The keys of those configs, each with its path.
+    pub config_targets: Vec<(String, String)>,
     /// The names of the files in `/run/secrets` of its containers.
     pub secret_files: Vec<String>,
     /// The names of its secrets that others than their owner may read.

@@ -152,6 +152,9 @@ pub struct ParseError {
     pub column: u32,
     /// The error message.
     pub what: String,
+    /// Whether it is a limit of the doctor, so that Docker may accept the text.
+    #[serde(skip)]
+    pub is_limit: bool,
 }
 
 /// The engine as the operating system reports it, without its API.

@@ -2,7 +2,7 @@
 
 use super::RawArtifact;
 use crate::node::engine::{DaemonJson, ParseError};
-use crate::util::encoding::{Encoding, decode, undecoded_line};
+use crate::util::encoding::{decode, undecoded_line};
 use crate::{Fact, GapReason, Text};
 use serde_json::Value;
 
@@ -19,14 +19,16 @@ pub(crate) fn parse_daemon_json(file: RawArtifact<'_>) -> Fact<Option<DaemonJson
         let Some(bytes) = bytes else { return Ok(None) };
 
         // Since 23.0 dockerd accepts UTF-16 with a byte order mark.
-        let (text, encoding) = decode(bytes);
-        let parsed = match encoding {
-            Encoding::Unicode => parse_options(&text),
-            _ => Err(ParseError {
+        let (text, has_errors) = decode(bytes);
+        let parsed = if has_errors {
+            Err(ParseError {
                 line: undecoded_line(&text),
                 column: 1,
                 what: "the text is not UTF-8".to_owned(),
-            }),
+                is_limit: false,
+            })
+        } else {
+            parse_options(&text)
         };
         if let Ok(options) = &parsed
             && count_keys(options) > MAX_KEYS
@@ -78,6 +80,7 @@ fn parse_options(text: &str) -> Result<serde_json::Map<String, Value>, ParseErro
             line: 1,
             column: 0,
             what: format!("expected a JSON object, found {}", describe_type(&other)),
+            is_limit: false,
         }),
         Err(error) => Err(convert_error(&error)),
     }
@@ -95,6 +98,7 @@ fn convert_error(error: &serde_json::Error) -> ParseError {
         line: number(error.line()),
         column: number(error.column()),
         what,
+        is_limit: false,
     }
 }
 

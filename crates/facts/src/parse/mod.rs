@@ -34,12 +34,12 @@ pub use networks::inspected_network;
 pub use networks::is_ingress;
 pub use services::note_hidden_values;
 pub use stack::Shell;
-pub use stack::yaml_paths;
 pub(crate) use stack::{YamlLeaf, yaml_leaves};
 pub use stack::{
     compose, compose_files, redact as redact_compose, redact_in_shell as redact_compose_in_shell,
     withhold as withhold_compose,
 };
+pub use stack::{is_stack, is_top_key, yaml_paths};
 pub use token::parse_join_token;
 
 /// A reference to an artifact in a bundle, which may be missing.

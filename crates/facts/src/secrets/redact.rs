@@ -105,25 +105,17 @@ fn redact_services(text: &str) -> String {
 /// Edits content as UTF-8, or as UTF-16 if it has a byte order mark. Unchanged content keeps its bytes, so that a check can
 /// still report invalid UTF-8.
 pub fn edit_text(content: &mut Vec<u8>, edit: impl FnOnce(&str) -> String) {
-    let is_big_endian = content.starts_with(&[0xfe, 0xff]);
-    if is_big_endian || content.starts_with(&[0xff, 0xfe]) {
-        let to_bytes = if is_big_endian {
-            u16::to_be_bytes
-        } else {
-            u16::to_le_bytes
-        };
-        let (text, _) = crate::util::encoding::decode(content);
-        let new = edit(&text);
-        if new != text {
-            // Keep the two bytes of the byte order mark.
-            content.splice(2.., new.encode_utf16().flat_map(to_bytes));
-        }
+    let (text, encoding, _) = encoding_rs::UTF_8.decode(content);
+    let new = edit(&text);
+    if new == text {
         return;
     }
-
-    let text = String::from_utf8_lossy(content);
-    let new = edit(&text);
-    if new != text {
-        *content = new.into_bytes();
-    }
+    let mark = encoding_rs::Encoding::for_bom(content).map_or(0, |(_, length)| length);
+    let units = new.encode_utf16();
+    let bytes = match encoding.name() {
+        "UTF-16BE" => units.flat_map(u16::to_be_bytes).collect(),
+        "UTF-16LE" => units.flat_map(u16::to_le_bytes).collect(),
+        _ => new.into_bytes(),
+    };
+    content.splice(mark.., bytes);
 }

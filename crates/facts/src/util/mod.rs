@@ -1,7 +1,6 @@
 //! Helpers that know nothing about Docker.
 
 pub mod encoding;
-pub mod file;
 pub mod host_name;
 pub(crate) mod json_repair;
 pub mod json_strings;

@@ -1,16 +1,12 @@
 //! Changes one value in a JSON text, and keeps every other byte: the order, the indentation and the line endings.
 
+use jsonc_parser::ast::{Object, ObjectProp};
+use jsonc_parser::common::Ranged as _;
+use jsonc_parser::parse_to_ast;
 use serde_json::Value;
 use std::ops::Range;
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
-
-/// A member of an object, with the byte ranges of its key and value.
-struct Member {
-    name: String,
-    key: Range<usize>,
-    value: Range<usize>,
-}
 
 /// Sets the value at a JSON pointer to the JSON text `to`, or removes its key if `to` is `None`.
 pub(super) fn set_or_remove(text: &str, pointer: &str, to: Option<&str>) -> Result<String, String> {
@@ -38,20 +34,22 @@ pub(super) fn set_or_remove(text: &str, pointer: &str, to: Option<&str>) -> Resu
         ));
     }
 
-    // Descend from the root to the object that holds the last key.
-    let mut offset = text.len() - body.trim_start().len();
+    let parsed = parse_to_ast(body, &Default::default(), &Default::default())
+        .map_err(|error| error.to_string())?;
+    let mut object = parsed.value.as_ref().and_then(|root| root.as_object());
     for name in path {
-        offset = find_member(text, offset, name)?
-            .ok_or_else(|| format!("it has no object {name:?}"))?
-            .value
-            .start;
+        object = find_member(object, name)?.and_then(|(_, member)| member.value.as_object());
     }
-    let changed = match (find_member(text, offset, last)?, to) {
-        (Some(member), Some(to)) => splice(text, member.value, to),
-        (Some(_), None) => remove_member(text, offset, last)?,
-        (None, Some(to)) => add_member(text, offset, last, to)?,
+    let member = find_member(object, last)?;
+    let object = object.ok_or("it is not a JSON object")?;
+    let (span, with) = match (member, to) {
+        (Some((_, member)), Some(to)) => (member.value.start()..member.value.end(), to.to_owned()),
+        (Some((index, _)), None) => (span_with_comma(object, index), String::new()),
+        (None, Some(to)) => new_member(body, object, last, to),
         (None, None) => return Ok(text.to_owned()),
     };
+    let mut changed = text.to_owned();
+    changed.replace_range(bom_length + span.start..bom_length + span.end, &with);
 
     // serde_json has made the same change independently, so both results must be equal.
     let parsed: Value =
@@ -109,131 +107,42 @@ pub(super) fn pointer_keys(pointer: &str) -> impl Iterator<Item = String> {
         .map(|name| name.replace("~1", "/").replace("~0", "~"))
 }
 
-fn splice(text: &str, span: Range<usize>, with: &str) -> String {
-    format!("{}{with}{}", &text[..span.start], &text[span.end..])
-}
-
-/// Finds a member of the object that begins at `offset`.
-fn find_member(text: &str, offset: usize, name: &str) -> Result<Option<Member>, String> {
-    let mut named = parse_members(text, offset)?
-        .into_iter()
-        .filter(|member| member.name == name);
+/// A member of an object, with its position.
+fn find_member<'o, 't>(
+    object: Option<&'o Object<'t>>,
+    name: &str,
+) -> Result<Option<(usize, &'o ObjectProp<'t>)>, String> {
+    let members = object.into_iter().flat_map(|it| &it.properties).enumerate();
+    let mut named = members.filter(|(_, member)| member.name.as_str() == name);
     match (named.next(), named.next()) {
         (_, Some(_)) => Err(format!("the key {name:?} occurs more than once")),
         (found, None) => Ok(found),
     }
 }
 
-/// Adds a member after the last one, in the same layout.
-fn add_member(text: &str, offset: usize, name: &str, to: &str) -> Result<String, String> {
-    let key = Value::from(name).to_string();
-    let members = parse_members(text, offset)?;
-    let Some(last) = members.last() else {
-        let inside = between_braces(text, offset);
-        return Ok(splice(text, inside, &format!("\n  {key}: {to}\n")));
+/// The place and the text of a member after the last one, in the same layout.
+fn new_member(text: &str, object: &Object<'_>, name: &str, to: &str) -> (Range<usize>, String) {
+    let key = Value::from(name);
+    let Some(last) = object.properties.last() else {
+        return (between_braces(object), format!("\n  {key}: {to}\n"));
     };
-
     // Copy the white space before the last key and around its colon.
-    let lead_start = text[..last.key.start].trim_end().len();
-    let lead = &text[lead_start..last.key.start];
-    let colon = &text[last.key.end..last.value.start];
-    Ok(splice(
-        text,
-        last.value.end..last.value.end,
-        &format!(",{lead}{key}{colon}{to}"),
-    ))
+    let lead = &text[text[..last.start()].trim_end().len()..last.start()];
+    let colon = &text[last.name.end()..last.value.start()];
+    (last.end()..last.end(), format!(",{lead}{key}{colon}{to}"))
 }
 
-/// Removes a member together with one comma.
-fn remove_member(text: &str, offset: usize, name: &str) -> Result<String, String> {
-    let members = parse_members(text, offset)?;
-    let Some(index) = members.iter().position(|member| member.name == name) else {
-        return Ok(text.to_owned());
-    };
-
-    let removed = &members[index];
-    let span = if let Some(next) = members.get(index + 1) {
-        removed.key.start..next.key.start
-    } else if let Some(previous) = members[..index].last() {
-        previous.value.end..removed.value.end
-    } else {
-        between_braces(text, offset)
-    };
-    Ok(splice(text, span, ""))
-}
-
-fn between_braces(text: &str, object: usize) -> Range<usize> {
-    object + 1..value_end(text, object) - 1
-}
-
-fn parse_members(text: &str, offset: usize) -> Result<Vec<Member>, String> {
-    let bytes = text.as_bytes();
-    if bytes.get(offset) != Some(&b'{') {
-        return Err("it is not a JSON object".into());
+fn span_with_comma(object: &Object<'_>, index: usize) -> Range<usize> {
+    let members = &object.properties;
+    match (members[..index].last(), members.get(index + 1)) {
+        (_, Some(next)) => members[index].start()..next.start(),
+        (Some(previous), None) => previous.end()..members[index].end(),
+        (None, None) => between_braces(object),
     }
-
-    let mut members = Vec::new();
-    let mut offset = skip_whitespace(bytes, offset + 1);
-    while bytes.get(offset) == Some(&b'"') {
-        let key = offset..value_end(text, offset);
-        let name = serde_json::from_str(&text[key.clone()]).map_err(|error| error.to_string())?;
-        let colon = skip_whitespace(bytes, key.end);
-        let start = skip_whitespace(bytes, colon + 1);
-        let value = start..value_end(text, start);
-
-        offset = skip_whitespace(bytes, value.end);
-        if bytes.get(offset) == Some(&b',') {
-            offset = skip_whitespace(bytes, offset + 1);
-        }
-        members.push(Member { name, key, value });
-    }
-    Ok(members)
 }
 
-fn skip_whitespace(bytes: &[u8], mut offset: usize) -> usize {
-    while bytes
-        .get(offset)
-        .is_some_and(|byte| b" \t\r\n".contains(byte))
-    {
-        offset += 1;
-    }
-    offset
-}
-
-/// The offset after the value that begins at `start`. The text is valid JSON, so its brackets match.
-fn value_end(text: &str, start: usize) -> usize {
-    let bytes = text.as_bytes();
-    let mut depth = 0_usize;
-    let mut offset = start;
-    while let Some(byte) = bytes.get(offset) {
-        match byte {
-            // A number, `true`, `false` or `null` ends before the next delimiter.
-            b'}' | b']' | b',' | b' ' | b'\t' | b'\r' | b'\n' if depth == 0 => return offset,
-            b'"' => offset = closing_quote(bytes, offset),
-            b'{' | b'[' => depth += 1,
-            b'}' | b']' => depth -= 1,
-            _ => {}
-        }
-        offset += 1;
-
-        // A string, an object or an array ends after its closing character.
-        if depth == 0 && matches!(byte, b'"' | b'}' | b']') {
-            return offset;
-        }
-    }
-    bytes.len()
-}
-
-fn closing_quote(bytes: &[u8], opening: usize) -> usize {
-    let mut offset = opening + 1;
-    while let Some(byte) = bytes.get(offset) {
-        match byte {
-            b'"' => return offset,
-            b'\\' => offset += 2,
-            _ => offset += 1,
-        }
-    }
-    bytes.len() - 1
+fn between_braces(object: &Object<'_>) -> Range<usize> {
+    object.start() + 1..object.end() - 1
 }
 
 #[cfg(test)]

@@ -91,9 +91,11 @@ impl Member<'_> {
     /// The path of the program's configuration file, if that file is too large to be read.
     pub fn oversized_config(&self) -> Option<String> {
         let sizes = &self.stack.surroundings.peek()?.sizes;
-        mounted_paths(self.stack, self.service)
-            .into_iter()
-            .filter(|path| self.is_config_file(path))
+        let compose = self.stack.parsed.as_ref().ok()?;
+        compose
+            .given_files(self.service)
+            .filter(|(source, target)| self.is_config_file(source) || self.is_config_file(target))
+            .map(|(source, _)| self.stack.path(source))
             .find(|path| sizes.get(path).is_some_and(|size| *size > MAX_FILE_BYTES))
     }
 

@@ -4,7 +4,7 @@ use crate::Terminal;
 use std::io::{self, Write};
 use swarm_diagnosis::explain::{Explained, ExplainedError};
 use swarm_model::Meta;
-use swarm_terminal::text::{count, cut};
+use swarm_terminal::text::cut;
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// How many other problems, and how many unknown errors, are listed.
@@ -61,8 +61,7 @@ fn write_paragraph(writer: &mut ReportWriter<'_>, text: &str) -> io::Result<()> 
 fn write_closing_notes(writer: &mut ReportWriter<'_>, explained: &Explained) -> io::Result<()> {
     let Explained {
         answers,
-        skipped,
-        unread_lines,
+        unread,
         is_cut,
         ..
     } = explained;
@@ -72,23 +71,8 @@ fn write_closing_notes(writer: &mut ReportWriter<'_>, explained: &Explained) -> 
             "A message is cut off. `docker service ps --no-trunc` and `journalctl --no-pager` print it whole.",
         )?;
     }
-    if *unread_lines > 0 {
-        write_paragraph(
-            writer,
-            &format!(
-                "The text is very long, so its first {} were not read.",
-                count(*unread_lines, "line")
-            ),
-        )?;
-    }
-    if *skipped > 0 {
-        write_paragraph(
-            writer,
-            &format!(
-                "{} of lower level or greater age not looked up.",
-                count(*skipped, "message")
-            ),
-        )?;
+    for reason in unread {
+        write_paragraph(writer, &format!("Not all of the text was read: {reason}."))?;
     }
 
     if !answers.is_empty() {

@@ -5,12 +5,11 @@ use crate::commands::file_cases::{CASES, folder, gzip};
 use crate::commands::files::doctor_in;
 use std::fs;
 use std::path::Path;
-use swarm_catalogue::ErrorSource;
-use swarm_diagnosis::explain::judge_text;
+use swarm_catalogue::{ErrorSource, KnownErrors};
+use swarm_diagnosis::explain::{LogText, judge_text};
 use swarm_doctor::judge::Outcome;
 use swarm_doctor::policy::Policy;
 use swarm_facts::FactGroup;
-use swarm_facts::file::Content;
 use swarm_harness::sweep;
 use swarm_model::Severity;
 
@@ -27,7 +26,10 @@ fn as_people_bring_it(text: &str) -> [(&'static str, Vec<u8>); 6] {
             "prompt",
             format!("admin@node1:~$ cat file\n{text}admin@node1:~$ \n").into(),
         ),
-        ("sentence", format!("This is what I have:\n\n{text}").into()),
+        (
+            "second block",
+            format!("Hosts:\n```\n127.0.0.1 localhost\n```\nAnd this:\n```\n{text}```\n").into(),
+        ),
         (
             "fence",
             format!("Here it is.\n```\n{text}```\nWhat is wrong?\n").into(),
@@ -72,9 +74,9 @@ fn each_command_gives_each_form_of_a_file_the_same_verdict() {
             });
             assert!(is_named, "{name}, {form}: {explained}");
 
-            let is_text =
-                name.ends_with(".log") || ["systemctl-status.txt", "cut-error.txt"].contains(&name);
-            if !is_text {
+            // A gate takes a text with blocks as docker does, and refuses it.
+            let is_text = [".log", ".txt", ".md"].iter().any(|it| name.ends_with(it));
+            if !is_text && ["plain", "UTF-16", "gzip"].contains(&form) {
                 let preflight = verdict(scratch, &["preflight", "--offline"]);
                 assert_eq!(preflight, (exit, first), "{name}, {form}");
             }
@@ -82,9 +84,44 @@ fn each_command_gives_each_form_of_a_file_the_same_verdict() {
     }
 }
 
+#[test]
+fn neither_the_order_of_a_log_nor_routine_lines_change_its_verdict() {
+    let scratch = tempfile::tempdir().unwrap();
+    let cause_of = |text: String| {
+        fs::write(scratch.path().join("file"), text).unwrap();
+        let (code, first) = verdict(scratch.path(), &["run"]);
+        (code, first.map(|[check, severity, _]| (check, severity)))
+    };
+    let routine = |count: usize| {
+        let line = |at: usize| {
+            format!(
+                "Mar  6 15:07:19 node1 sshd[9]: Accepted publickey from 192.0.{}.{}\n",
+                at / 200,
+                at % 200
+            )
+        };
+        String::from_iter((0..count).map(line))
+    };
+
+    let logs = CASES
+        .into_iter()
+        .filter(|(name, ..)| name.ends_with(".log"));
+    for (name, ..) in sweep::select(logs) {
+        let log = fs::read_to_string(folder().join(name)).unwrap();
+        let wanted = cause_of(log.clone());
+        let reversed = String::from_iter(log.lines().rev().flat_map(|line| [line, "\n"]));
+        assert_eq!(cause_of(reversed), wanted, "{name}, reversed");
+        for count in [30, 3_000] {
+            let padded = routine(count) + &log + &routine(count);
+            assert_eq!(cause_of(padded), wanted, "{name}, {count} lines around it");
+        }
+    }
+}
+
 /// Says how the two forms of the verdict on a text differ.
 fn find_difference(text: &[u8]) -> Option<String> {
-    let judged = judge_text("text", &Content::whole(text), &Policy::default()).unwrap();
+    let text = LogText::read(text, KnownErrors::BUILT_IN, |_, _| ()).unwrap();
+    let judged = judge_text("text", &text, &Policy::default()).unwrap();
     let answers = &judged.explained.answers;
     let has_error = answers
         .iter()

@@ -95,12 +95,11 @@ fn read_edit_time(mount: &Mount) -> Option<EditedFile> {
     })
 }
 
-/// Reads a file of the container, if it is small and valid UTF-8.
+/// Reads a file of the container, if it is small and no binary.
 pub(super) fn read_text(process: &Process, path: &str) -> Option<String> {
     let content = process.file(path.trim_start_matches('/')).ok()??;
-    String::from_utf8(content)
-        .ok()
-        .filter(|text| text.len() <= MAX_BYTES)
+    let (text, _) = swarm_facts::encoding::decode(&content);
+    (text.len() <= MAX_BYTES && !text.contains('\0')).then_some(text)
 }
 
 /// The paths and texts of the files that the command names, that are mounted, or that are in a mounted folder.

@@ -140,7 +140,6 @@ fn read_mounted_settings(process: &Process) -> Vec<(String, String)> {
 
 fn read_small_text(process: &Process, path: &str) -> Option<String> {
     let content = process.file(path.trim_start_matches('/')).ok()??;
-    String::from_utf8(content)
-        .ok()
-        .filter(|text| text.len() <= MAX_BYTES)
+    let (text, _) = swarm_facts::encoding::decode(&content);
+    (text.len() <= MAX_BYTES && !text.contains('\0')).then_some(text)
 }

@@ -9,17 +9,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use swarm_facts::dotenv;
-use swarm_facts::encoding::{Encoding, decode, unix_lines};
+use swarm_facts::encoding::{decode, unix_lines};
 use swarm_facts::parse::{compose_files, redact_compose_in_shell};
-use swarm_facts::stack::MAX_FILE_BYTES;
 use swarm_facts::stack::{
     Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, PLAN, STANDARD_INPUT, SURROUNDINGS,
     StackResource, Surroundings, resolve_path,
 };
+use swarm_facts::stack::{MAX_FILE_BYTES, MAX_FILES};
 use swarm_facts::{FactGroup, artifact};
 
-/// The most mounted files that are read.
-const MAX_FILES: usize = 32;
 /// The most servers of volumes that are resolved.
 const MAX_SERVERS: usize = 8;
 /// The timeout for resolving one server.
@@ -66,16 +64,13 @@ impl StackFile {
 /// Decodes a file as docker's YAML parser does: UTF-8, or UTF-16 with a byte order mark, with any kind of line ending.
 /// For any other encoding, `Err` has the best possible text.
 fn decode_yaml(content: &[u8]) -> Result<String, String> {
-    let (text, encoding) = decode(content);
+    let (text, has_errors) = decode(content);
     let text = unix_lines(&text);
-    match encoding {
-        // U+FFFD marks the place that a check reports as wrongly encoded, here the first zero byte.
-        // The other zero bytes are removed, because they would hide secrets from redaction.
-        _ if text.contains('\0') => Err(text.replacen('\0', "\u{fffd}", 1).replace('\0', "")),
-        Encoding::UnmarkedUtf16 => Err(format!("\u{fffd}{text}")),
-        Encoding::Other => Err(text),
-        Encoding::Unicode => Ok(text),
+    if !has_errors {
+        return Ok(text);
     }
+    // U+FFFD marks the place that a check reports as wrongly encoded. Zero bytes would hide secrets from redaction.
+    Err(text.replacen('\0', "\u{fffd}", 1).replace('\0', ""))
 }
 
 pub(crate) async fn collect_stack(session: &Session) -> Vec<Artifact> {
@@ -117,6 +112,7 @@ pub(crate) async fn collect_stack(session: &Session) -> Vec<Artifact> {
         surroundings.paths.extend(mounted.binds);
     }
     surroundings.sizes = mounted.sizes;
+    surroundings.unread_files = (mounted.unread > 0).then_some(mounted.unread);
     for (number, (path, content)) in mounted.files.into_iter().enumerate() {
         artifacts.push(
             ArtifactLocation::new(FactGroup::Stack, format!("{MOUNTED_FILES}{number}"), path)
@@ -253,6 +249,8 @@ struct NamedPaths {
     configs: BTreeSet<String>,
     env_files: BTreeSet<String>,
     secrets: BTreeSet<String>,
+    /// The binds and configs that have the name of a settings file in the container.
+    of_settings: BTreeSet<String>,
 }
 
 impl NamedPaths {
@@ -265,6 +263,12 @@ impl NamedPaths {
                     paths.binds.insert(resolve_path(directory, &mount.source));
                 }
             }
+            let given = compose
+                .given_files(service)
+                .filter(|(_, target)| has_settings_extension(target));
+            paths
+                .of_settings
+                .extend(given.map(|(source, _)| resolve_path(directory, source)));
             paths.env_files.extend(
                 service
                     .env_files
@@ -347,6 +351,18 @@ struct Mounted {
     sizes: BTreeMap<String, u64>,
     /// The paths and contents of the env files and settings files.
     files: Vec<(String, Vec<u8>)>,
+    /// How many settings files had no room among them.
+    unread: usize,
+}
+
+impl Mounted {
+    fn add_settings_file(&mut self, path: &str) {
+        if self.files.len() < MAX_FILES {
+            self.files.extend(read_settings_file(path));
+        } else if Path::new(path).is_file() {
+            self.unread += 1;
+        }
+    }
 }
 
 fn inspect_paths(paths: NamedPaths) -> Mounted {
@@ -372,19 +388,20 @@ fn inspect_paths(paths: NamedPaths) -> Mounted {
 
     for path in paths.env_files.iter().chain(&paths.binds) {
         let size = std::fs::metadata(path).map_or(0, |metadata| metadata.len());
-        if size > MAX_FILE_BYTES && (paths.env_files.contains(path) || has_settings_extension(path))
+        if size > MAX_FILE_BYTES
+            && (paths.env_files.contains(path)
+                || has_settings_extension(path)
+                || paths.of_settings.contains(path))
         {
             mounted.sizes.insert(path.clone(), size);
         }
     }
 
     // A config whose file is also bind-mounted is read with the bind mounts below.
-    let configs = paths
-        .configs
-        .difference(&paths.binds)
-        .filter(|path| has_settings_extension(path));
-    for path in configs.take(MAX_FILES) {
-        mounted.files.extend(read_settings_file(path));
+    for path in paths.configs.difference(&paths.binds) {
+        if has_settings_extension(path) || paths.of_settings.contains(path) {
+            mounted.add_settings_file(path);
+        }
     }
 
     // Only the shell that deploys the stack knows what `~` stands for.
@@ -394,18 +411,12 @@ fn inspect_paths(paths: NamedPaths) -> Mounted {
         .filter(|path| !path.starts_with('~'))
     {
         let metadata = std::fs::metadata(&path);
-        if let Ok(metadata) = &metadata
-            && mounted.files.len() < MAX_FILES
-        {
-            if metadata.is_dir() {
-                for name in IN_FOLDERS.iter() {
-                    mounted
-                        .files
-                        .extend(read_settings_file(&format!("{path}/{name}")));
-                }
-            } else if has_settings_extension(&path) {
-                mounted.files.extend(read_settings_file(&path));
+        if metadata.as_ref().is_ok_and(std::fs::Metadata::is_dir) {
+            for name in IN_FOLDERS.iter() {
+                mounted.add_settings_file(&format!("{path}/{name}"));
             }
+        } else if has_settings_extension(&path) || paths.of_settings.contains(&path) {
+            mounted.add_settings_file(&path);
         }
         mounted.binds.insert(path, may_exist(&metadata));
     }

@@ -10,7 +10,7 @@ use super::{Reading, logrus, read, select};
 use crate::parse::lossy;
 use jiff::Timestamp;
 use memchr::memmem;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// How many lines of a series are kept at its beginning, and again at its end.
 const KEPT_AT_EACH_END: usize = 8;
@@ -29,18 +29,6 @@ pub fn fold(lines: &[u8], into: &mut Vec<u8>) {
         folder.add_line(line);
     }
     folder.finish(into);
-}
-
-/// The positions of the first and the last line of each kind.
-pub fn first_and_last_of_each_kind(lines: &[&str]) -> BTreeSet<usize> {
-    let mut kinds = Kinds::default();
-    let mut by_kind = BTreeMap::new();
-    for (at, line) in lines.iter().map(|line| line.as_bytes()).enumerate() {
-        let known = kinds.find_by_shape(line);
-        let kind = known.unwrap_or_else(|| kinds.find_or_insert(line));
-        by_kind.entry(kind).or_insert([at; 2])[1] = at;
-    }
-    by_kind.into_values().flatten().collect()
 }
 
 /// Keeps the first and the last lines of each series of similar lines. One line replaces those between them, in the form that

@@ -96,10 +96,7 @@ impl Kinds {
     /// The slow path: the kind of any line. A new kind gets the next number.
     pub(super) fn find_or_insert(&mut self, line: &[u8]) -> usize {
         let next_number = self.numbers.len();
-        let number = *self
-            .numbers
-            .entry(hash_fixed_parts(line))
-            .or_insert(next_number);
+        let number = *self.numbers.entry(kind_of(line)).or_insert(next_number);
 
         let is_repeated = number < next_number;
         let shapes = self.shapes.entry(line.len()).or_default();
@@ -110,7 +107,8 @@ impl Kinds {
     }
 }
 
-fn hash_fixed_parts(line: &[u8]) -> u64 {
+/// A number that is the same for all lines of one kind.
+pub fn kind_of(line: &[u8]) -> u64 {
     let mut hasher = FixedState::default().build_hasher();
     let mut hashed_until = 0;
     for_each_varying_part(line, |range| {

@@ -18,7 +18,8 @@ mod stamp;
 mod syslog;
 
 pub use escape::without_colours;
-pub use fold::{Folder, first_and_last_of_each_kind, fold};
+pub use fold::{Folder, fold};
+pub use kinds::kind_of;
 pub use merge::merge;
 pub use reader::{Reading, read};
 pub use relevance::without_echoes;

@@ -37,7 +37,7 @@ use crate::compose::stack::{Compose, Kind, Refused, StackResource, Variable, Wit
 use crate::node::engine::ParseError;
 use schema::Validation;
 use std::collections::BTreeMap;
-use yaml::{Notes, Style, Yaml, YamlValue, error_on_line, parse_with_notes};
+use yaml::{Notes, Style, Yaml, YamlValue, error_on_line, limit_on_line, parse_with_notes};
 
 /// What stands in a secret's place.
 const MARK: &str = "***";
@@ -61,6 +61,21 @@ pub fn compose(
     variables: &BTreeMap<String, Option<String>>,
 ) -> Result<Compose, ParseError> {
     compose_files(&[text], variables)
+}
+
+/// Whether a key may stand at the top of a file for docker or for Compose.
+pub fn is_top_key(key: &str) -> bool {
+    key.starts_with("x-")
+        || SECTIONS_WITH_VARIABLES.contains(&key)
+        || ["version", "name", "include"].contains(&key)
+}
+
+/// Whether the whole text is a mapping with services, and nothing but such keys.
+pub fn is_stack(text: &str) -> bool {
+    yaml::parse(text).is_ok_and(|root| {
+        root.get("services").is_some_and(Yaml::is_map)
+            && root.entries().iter().all(|(key, ..)| is_top_key(key))
+    })
 }
 
 /// The files of one stack as one tree, with what was noticed on the way.
@@ -98,9 +113,6 @@ fn merge_files(
         merge::merge(&mut root, later);
     }
 
-    if root.get("services").is_none() {
-        return Err(error_on_line(root.line, "the key services is missing"));
-    }
     limit_ports(&root)?;
     Ok(Merged {
         root,
@@ -139,6 +151,7 @@ pub fn compose_files(
         refused_from: validation.refused_from,
         refused_before: validation.refused_before,
         repeated: notes.repeated,
+        swallowed: notes.swallowed,
         variables: used_variables,
     })
 }
@@ -276,7 +289,7 @@ fn limit_ports(root: &Yaml) -> Result<(), ParseError> {
         for entry in service.items_of("ports") {
             total += values::parse_ports(entry).len();
             if total > MAX_TOTAL_PORTS {
-                return Err(error_on_line(
+                return Err(limit_on_line(
                     entry.line,
                     format!("it has more than {MAX_TOTAL_PORTS} ports"),
                 ));

@@ -4,7 +4,7 @@
 //! takes a boolean without a variable. [`validate`] walks a file along these tables, and records faults and required versions.
 
 use super::scalar::{is_bool, is_integer, is_number};
-use super::values::{is_redacted, parse_size};
+use super::values::{is_redacted, parse_nanoseconds, parse_size};
 use super::yaml::{Style, Yaml, YamlValue};
 use crate::compose::stack::{Refused, WithLine};
 use std::collections::BTreeSet;
@@ -23,6 +23,8 @@ enum Shape {
     OneOf(&'static [&'static str]),
     /// A whole number.
     Integer,
+    /// A whole number that is not negative.
+    Count,
     /// A number.
     Number,
     /// A text or a number.
@@ -200,8 +202,8 @@ const ATTACHMENT: &[Key] = &[
 const PORT: &[Key] = &[
     ("mode", 2, Text),
     ("protocol", 2, Text),
-    ("published", 2, Integer),
-    ("target", 2, Integer),
+    ("published", 2, Count),
+    ("target", 2, Count),
 ];
 
 const MOUNT: &[Key] = &[
@@ -220,7 +222,7 @@ const DEPLOY: &[Key] = &[
     ("labels", 0, ListOrMap),
     ("mode", 0, Text),
     ("placement", 0, Map(PLACEMENT)),
-    ("replicas", 0, Integer),
+    ("replicas", 0, Count),
     ("resources", 0, Map(RESOURCES)),
     ("restart_policy", 0, Map(RESTART_POLICY)),
     ("rollback_config", 7, Map(UPDATE_CONFIG)),
@@ -229,7 +231,7 @@ const DEPLOY: &[Key] = &[
 
 const PLACEMENT: &[Key] = &[
     ("constraints", 0, List(&Text)),
-    ("max_replicas_per_node", 8, Integer),
+    ("max_replicas_per_node", 8, Count),
     ("preferences", 3, List(&Map(&[("spread", 0, Text)]))),
 ];
 
@@ -265,7 +267,7 @@ const EXTERNAL: &[Key] = &[("name", 0, Text)];
 const RESTART_POLICY: &[Key] = &[
     ("condition", 0, Text),
     ("delay", 0, Duration),
-    ("max_attempts", 0, Integer),
+    ("max_attempts", 0, Count),
     ("window", 0, Duration),
 ];
 
@@ -275,7 +277,7 @@ const UPDATE_CONFIG: &[Key] = &[
     ("max_failure_ratio", 0, Number),
     ("monitor", 0, Duration),
     ("order", 4, OneOf(&["start-first", "stop-first"])),
-    ("parallelism", 0, Integer),
+    ("parallelism", 0, Count),
 ];
 
 const NETWORK: &[Key] = &[
@@ -410,7 +412,7 @@ fn check(field: &Field<'_>, shape: &Shape, out: &mut Validation) {
 
     match shape {
         Any => {}
-        Text | Duration | Size | OneOf(_) | Integer | Number | TextOrNumber | Bool => {
+        Text | Duration | Size | OneOf(_) | Integer | Count | Number | TextOrNumber | Bool => {
             check_scalar(field, shape, out)
         }
 
@@ -586,7 +588,10 @@ fn find_scalar_problem(value: &Yaml, shape: &Shape) -> Option<String> {
     let is_from_variable = *style == Style::Replaced;
 
     let fits = match shape {
-        Duration if is_text && !is_duration(text) => {
+        Duration
+            if is_text
+                && parse_nanoseconds(text.strip_prefix(['-', '+']).unwrap_or(text)).is_none() =>
+        {
             return Some(format!(
                 "is {text:?}, and a duration is a number with a unit, such as 1m30s"
             ));
@@ -599,8 +604,15 @@ fn find_scalar_problem(value: &Yaml, shape: &Shape) -> Option<String> {
         OneOf(texts) if is_text && !texts.contains(&text.as_str()) => {
             return Some(format!("is {text:?}, but must be {}", texts.join(" or ")));
         }
+        Count
+            if is_number(text)
+                && text.starts_with('-')
+                && text.contains(|char| ('1'..='9').contains(&char)) =>
+        {
+            return Some(format!("is {text}, but must not be negative"));
+        }
         Text | Duration | Size | OneOf(_) => is_text,
-        Integer => {
+        Integer | Count => {
             (is_plain && is_integer(text))
                 || (is_from_variable && text.parse::<i64>().is_ok())
                 || is_redacted(text)
@@ -642,7 +654,7 @@ fn as_legacy_boolean(value: &Yaml) -> Option<Yaml> {
 /// The description of a scalar shape, and a hint for a scalar of another type.
 fn describe_shape(shape: &Shape) -> (&'static str, &'static str) {
     match shape {
-        Integer => ("a whole number without quotes", ""),
+        Integer | Count => ("a whole number without quotes", ""),
         Number => ("a number", ""),
         TextOrNumber => ("a string, a number or empty", "; put it in quotes"),
         Bool => ("true or false without quotes", ""),
@@ -656,31 +668,4 @@ fn converts_to_bool(text: &str) -> bool {
         text.to_ascii_lowercase().as_str(),
         "true" | "yes" | "y" | "on" | "false" | "no" | "n" | "off"
     )
-}
-
-/// `1h30m`, `10s`, `500ms`, as Go reads durations.
-fn is_duration(text: &str) -> bool {
-    let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
-    // Zero is the only duration that needs no unit.
-    if rest == "0" {
-        return true;
-    }
-    if rest.is_empty() {
-        return false;
-    }
-
-    let is_numeral = |char: char| char.is_ascii_digit() || char == '.';
-    while !rest.is_empty() {
-        let (number, after_number) =
-            rest.split_at(rest.find(|char| !is_numeral(char)).unwrap_or(rest.len()));
-        let (unit, after_unit) =
-            after_number.split_at(after_number.find(is_numeral).unwrap_or(after_number.len()));
-        if number.parse::<f64>().is_err()
-            || !["ns", "us", "µs", "μs", "ms", "s", "m", "h"].contains(&unit)
-        {
-            return false;
-        }
-        rest = after_unit;
-    }
-    true
 }

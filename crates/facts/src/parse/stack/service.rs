@@ -78,6 +78,16 @@ pub(super) fn parse_service(name: &str, line: u32, yaml: &Yaml) -> StackService 
             .then(|| WithLine::new(update_order.line, ())),
         uses: used_resources(yaml),
         config_paths: config_paths(yaml),
+        config_targets: yaml
+            .items_of("configs")
+            .iter()
+            .filter_map(|item| {
+                Some((
+                    item.text_of("source")?.to_owned(),
+                    item.text_of("target")?.to_owned(),
+                ))
+            })
+            .collect(),
         secret_files: secret_files(yaml),
         open_secrets: secrets_readable_by_others(yaml),
         decimal_modes: decimal_modes(yaml),

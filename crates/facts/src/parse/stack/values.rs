@@ -167,7 +167,12 @@ pub(super) fn parse_duration(text: &str) -> Option<u64> {
     Some(parse_nanoseconds(text)? / 1_000_000_000)
 }
 
+/// Accepts exactly what Go does, apart from a sign. jiff also takes `1 minute`, and refuses `.5s`.
 pub(super) fn parse_nanoseconds(text: &str) -> Option<u64> {
+    // Zero is the only duration that needs no unit.
+    if matches!(text, "" | "0") {
+        return text.parse().ok();
+    }
     let mut nanoseconds = 0.0;
     let mut rest = text;
     while !rest.is_empty() {
@@ -181,9 +186,9 @@ pub(super) fn parse_nanoseconds(text: &str) -> Option<u64> {
             "m" => 60e9,
             "s" => 1e9,
             "ms" => 1e6,
-            "us" | "µs" => 1e3,
+            "us" | "µs" | "μs" => 1e3,
             "ns" => 1.0,
-            _ => 0.0,
+            _ => return None,
         };
         nanoseconds += number * factor;
         rest = &after_number[unit_length..];

@@ -9,13 +9,18 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 /// The most values that a file may hold once its aliases are followed. A real stack has some hundreds.
-const MAX_VALUES: usize = 100_000;
+const MAX_VALUES: usize = 1_000_000;
 /// The most bytes of text that a file may hold once its aliases are followed.
 const MAX_BYTES: usize = 16 << 20;
 /// The deepest nesting of lists and mappings.
-const MAX_DEPTH: usize = 64;
+const MAX_DEPTH: usize = 200;
+const TOO_DEEP: &str = "it has more than 200 levels of lists and mappings";
+/// The parser's error for its own limit, which it may meet first.
+const RECURSION_ERROR: &str = "recursion limit exceeded";
 /// The most corrections that [`normalise_whitespace`] makes.
 const MAX_CORRECTIONS: usize = 256;
+/// The tags that Compose gives a meaning.
+const COMPOSE_TAGS: [&str; 2] = ["reset", "override"];
 /// The parser numbers anchors from 1, and gives this number to a value without one.
 const NO_ANCHOR: usize = 0;
 /// The parser's errors for a line between brackets that is not indented enough.
@@ -151,7 +156,7 @@ impl Size {
         if self.bytes > MAX_BYTES {
             Err("it is larger than 16 MiB once its aliases are followed")
         } else if self.values > MAX_VALUES {
-            Err("it holds too many values once its aliases are followed")
+            Err("it holds more than 1,000,000 values once its aliases are followed")
         } else {
             Ok(())
         }
@@ -184,6 +189,8 @@ pub(super) struct Notes {
     pub(super) repeated: Vec<WithLine<String>>,
     /// The keys and merges that docker refuses in every version.
     pub(super) faults: Vec<Refused>,
+    /// The keys whose value begins with `!` or `&`, and so is read as a tag or an anchor.
+    pub(super) swallowed: Vec<WithLine<String>>,
 }
 
 /// A list or mapping that has not ended.
@@ -270,6 +277,21 @@ pub(super) fn parse_with_notes(text: &str, notes: &mut Notes) -> Result<Yaml, Pa
                     notes.faults.extend(find_tab_on_next_line(line, &lines));
                 }
 
+                let has_unknown_tag = tag.as_ref().is_some_and(|tag| {
+                    !tag.is_yaml_core_schema() && !COMPOSE_TAGS.contains(&tag.suffix.as_str())
+                });
+                let is_bare_anchor =
+                    anchor != NO_ANCHOR && style == ScalarStyle::Plain && is_null(&text);
+                if (has_unknown_tag || is_bare_anchor)
+                    && let Some(parent) = open
+                        .last()
+                        .filter(|it| it.is_mapping && it.items.len() % 2 == 1)
+                {
+                    notes
+                        .swallowed
+                        .extend(parent.items.last().and_then(Yaml::located_text));
+                }
+
                 let has_string_tag =
                     tag.is_some_and(|tag| tag.is_yaml_core_schema() && tag.suffix == "str");
                 let style = if style == ScalarStyle::Plain && !has_string_tag {
@@ -292,10 +314,7 @@ pub(super) fn parse_with_notes(text: &str, notes: &mut Notes) -> Result<Yaml, Pa
             Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _) => {
                 let is_mapping = matches!(event, Event::MappingStart(..));
                 if open.len() == MAX_DEPTH {
-                    return Err(error_at(
-                        span.start,
-                        "lists and mappings lie too deep in one another",
-                    ));
+                    return Err(limit_on_line(line, TOO_DEEP));
                 }
                 open.push(OpenCollection {
                     line,
@@ -318,7 +337,7 @@ pub(super) fn parse_with_notes(text: &str, notes: &mut Notes) -> Result<Yaml, Pa
 
         size.values += 1;
         size.check_limits()
-            .map_err(|message| error_at(span.start, message))?;
+            .map_err(|message| limit_on_line(line, message))?;
 
         if anchor != NO_ANCHOR {
             // The stored copy takes memory too, so it counts against the limits.
@@ -344,6 +363,9 @@ fn line_ends_with(lines: &[&str], position: Marker, text: &str) -> bool {
 /// Converts an error of the parser. For an unknown anchor it adds the name, which the parser's message lacks.
 fn convert_error(error: &ScanError, lines: &[&str]) -> ParseError {
     let position = *error.marker();
+    if error.info() == RECURSION_ERROR {
+        return limit_on_line(saturate_to_u32(position.line()), TOO_DEEP);
+    }
     if error.info().ends_with("unknown anchor")
         && let Some(line) = line_at(lines, position)
     {
@@ -435,6 +457,7 @@ fn error_at(position: Marker, message: &str) -> ParseError {
         line: saturate_to_u32(position.line()),
         column: saturate_to_u32(position.col()).saturating_add(1),
         what: message.to_owned(),
+        is_limit: false,
     }
 }
 
@@ -443,6 +466,14 @@ pub(super) fn error_on_line(line: u32, message: impl Into<String>) -> ParseError
         line,
         column: 0,
         what: message.into(),
+        is_limit: false,
+    }
+}
+
+pub(super) fn limit_on_line(line: u32, message: impl Into<String>) -> ParseError {
+    ParseError {
+        is_limit: true,
+        ..error_on_line(line, message)
     }
 }
 

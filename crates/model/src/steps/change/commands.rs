@@ -24,7 +24,10 @@ impl Change {
             }
             Self::EditJson { .. } => Vec::new(),
             Self::RemoveLiveRestoreFlag => remove_live_restore_flag().commands(),
-            Self::RepairJson { .. } => vec!["dockerd --validate".to_owned()],
+            Self::RepairJson { file, .. } => vec![format!(
+                "dockerd --validate --config-file {}",
+                shell_quote(file)
+            )],
             Self::SetSysctl { key, to } => vec![
                 format!("sysctl -w {key}={to}"),
                 format!("echo '{key} = {to}' >> {SYSCTL_FILE}"),

@@ -1,0 +1,95 @@
+//! How much a line of a long text can matter, which is far quicker to tell than what it means.
+
+use super::paste::UNZONED;
+use aho_corasick::{AhoCorasick, BuildError};
+use swarm_catalogue::{ErrorClass, ErrorSource, KnownErrors, Pattern};
+use swarm_facts::log::Line;
+use swarm_facts::parse::log::read;
+
+/// The words of most errors that the catalogue lacks.
+const ALARMING_WORDS: [&str; 5] = ["error", "fatal", "panic", "exception", "failed"];
+/// A phrase of this length is in no line by chance.
+const DISTINCTIVE_LENGTH: usize = 24;
+/// The same, for a pattern that fits only once the prefix of the line is gone.
+const DISTINCTIVE_LENGTH_IF_ANCHORED: usize = 10;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Relevance {
+    Other,
+    /// Any other line of the engine, its unit or the kernel. Checks read these as the context of an error.
+    Engine,
+    /// It looks like an error that nothing knows.
+    Alarming,
+    /// It has the words of a known error, or the engine starts or stops there.
+    Known,
+}
+
+impl Relevance {
+    /// How many bytes of such lines are held.
+    pub(super) fn room(self) -> usize {
+        match self {
+            Self::Other => 64 << 10,
+            Self::Alarming => 128 << 10,
+            Self::Engine => 512 << 10,
+            Self::Known => 2 << 20,
+        }
+    }
+}
+
+pub(super) struct Sieve {
+    search: Result<AhoCorasick, BuildError>,
+    /// The pattern of each phrase. The alarming words follow them.
+    patterns: Vec<&'static Pattern>,
+}
+
+impl Sieve {
+    pub(super) fn new(errors: KnownErrors) -> Self {
+        let places = ErrorSource::ALL.iter();
+        let rows = places
+            .filter(|place| **place != ErrorSource::Context)
+            .flat_map(|place| place.rows())
+            .chain(errors.own.iter().copied())
+            .filter(|row| row.kind != Some(ErrorClass::Routine));
+        let (phrases, patterns): (Vec<&str>, Vec<_>) = rows
+            .flat_map(|row| &row.patterns)
+            .flat_map(|pattern| pattern.phrases.iter().map(move |it| (it.as_str(), pattern)))
+            .unzip();
+        let search = AhoCorasick::builder()
+            .ascii_case_insensitive(true)
+            .build(phrases.into_iter().chain(ALARMING_WORDS));
+        Self { search, patterns }
+    }
+
+    pub(super) fn relevance_of(&self, line: &str) -> Relevance {
+        let Ok(search) = &self.search else {
+            return Relevance::Known;
+        };
+        let text = line.replace("\\\"", "\"");
+        let mut is_alarming = false;
+        for found in search.find_overlapping_iter(&text) {
+            let Some(pattern) = self.patterns.get(found.pattern().as_usize()) else {
+                is_alarming = true;
+                continue;
+            };
+            let distinctive = if pattern.written.contains(['^', '$']) {
+                DISTINCTIVE_LENGTH_IF_ANCHORED
+            } else {
+                DISTINCTIVE_LENGTH
+            };
+            if found.len() >= distinctive || pattern.matches(&text) {
+                return Relevance::Known;
+            }
+        }
+
+        match read("", line, &UNZONED).lines.first() {
+            Some(line) if is_turning_point(line) => Relevance::Known,
+            _ if is_alarming => Relevance::Alarming,
+            Some(_) => Relevance::Engine,
+            None => Relevance::Other,
+        }
+    }
+}
+
+fn is_turning_point(line: &Line) -> bool {
+    line.is_engine_start() || line.is_engine_ready() || line.is_stop_signal()
+}

@@ -1,0 +1,93 @@
+//! Puts the lines of a log in the order of their times.
+
+use super::log_text::KeptLine;
+use super::paste::ORIGIN;
+use std::collections::BTreeMap;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::parse::log::{Reading, line_timestamp, merge, read};
+use swarm_facts::{SignedDuration, Timestamp};
+
+/// The timestamp for lines in a text that has none. Checks only compare it, and never print it.
+pub(super) const UNDATED: Timestamp = Timestamp::constant(1_700_000_000, 0);
+
+/// A text as a log.
+pub(super) struct TimedLog {
+    /// Its lines in the forms that the reader of logs knows. Those of a text that begins with its newest line are reversed.
+    text: Vec<KeptLine>,
+    /// Those of engines, their units and kernels, the oldest first. One without a time has that of the line before it.
+    pub(super) lines: Vec<Line>,
+    /// The position in `lines`, by the number of a line.
+    turns: BTreeMap<u32, usize>,
+}
+
+impl TimedLog {
+    /// `end` is the last time that the engine wrote.
+    pub(super) fn of(mut text: Vec<KeptLine>, end: Option<Timestamp>) -> Self {
+        // A syslog timestamp has no year, so the parser picks the latest year that puts it before this time.
+        // The margin leaves room for lines after the engine's last one, and for stamps in another time zone.
+        let written = end.and_then(|end| end.checked_add(SignedDuration::from_hours(48)).ok());
+        let reading = Reading {
+            written: written.unwrap_or(UNDATED),
+            offset_seconds: 0,
+            since: None,
+        };
+        let times = Vec::from_iter(
+            text.iter()
+                .filter_map(|it| line_timestamp(&it.text, &reading)),
+        );
+        let steps_forward: i64 = times
+            .windows(2)
+            .map(|pair| pair[1].cmp(&pair[0]) as i64)
+            .sum();
+        if steps_forward < 0 {
+            text.reverse();
+        }
+
+        let mut timed = Self {
+            text,
+            lines: Vec::new(),
+            turns: BTreeMap::new(),
+        };
+        let mut log = merge(vec![read(ORIGIN, &timed.text_with(|_| true), &reading)]);
+        timed.restore_numbers(&mut log);
+        let mut last = log.lines.iter().find_map(|line| line.at).unwrap_or(UNDATED);
+        for line in &mut log.lines {
+            last = *line.at.get_or_insert(last);
+        }
+        timed.turns = log.lines.iter().map(|line| line.number).zip(0..).collect();
+        timed.lines = log.lines;
+        timed
+    }
+
+    /// The text, with an empty line in place of each whose number is not wanted.
+    pub(super) fn text_with(&self, is_wanted: impl Fn(u32) -> bool) -> String {
+        let lines = self.text.iter();
+        let texts = lines.map(|line| {
+            if is_wanted(line.number) {
+                &*line.text
+            } else {
+                ""
+            }
+        });
+        texts.flat_map(|text| [text, "\n"]).collect()
+    }
+
+    /// Gives a log that was read from [`Self::text_with`] the numbers and the counts of the user's text.
+    pub(super) fn restore_numbers(&self, log: &mut Log) {
+        let kept = |number: u32| self.text.get((number as usize).checked_sub(1)?);
+        for line in &mut log.lines {
+            if let Some(kept) = kept(line.number) {
+                line.number = kept.number;
+                line.repeated = line.repeated.saturating_mul(kept.times);
+            }
+        }
+        for lost in &mut log.lost {
+            lost.number = kept(lost.number).map_or(lost.number, |kept| kept.number);
+        }
+    }
+
+    /// When a line was written, as a position in the log. A line of no engine shares that of the one above it.
+    pub(super) fn turn_of(&self, number: u32) -> Option<usize> {
+        Some(*self.turns.range(..=number).next_back()?.1)
+    }
+}

@@ -1,0 +1,210 @@
+//! A file is read whole, or refused with the reason.
+
+use crate::commands::file_cases::{answer, expect_of};
+use crate::commands::files::{doctor_in, expect};
+use std::fs;
+use swarm_support::fixtures;
+
+const STACK: &str = "services:\n  web:\n    image: web:1\n";
+const LOCKED: &str = "Error response from daemon: Swarm is encrypted and needs to be unlocked before it can be used.\n";
+
+#[track_caller]
+fn expect_preflight(name: &str, content: &str, code: i32, words: &str) {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join(name), content).unwrap();
+    expect(
+        folder.path(),
+        &["preflight", name, "--offline"],
+        code,
+        words,
+    );
+}
+
+#[test]
+fn a_gate_takes_a_file_as_docker_does() {
+    for name in ["stack.yml", "stack.tmpl"] {
+        for text in [
+            format!("Our shop\n{STACK}"),
+            format!("{STACK}Thanks\n"),
+            format!("```\n{STACK}```\n"),
+        ] {
+            expect_preflight(name, &text, 1, "stack/malformed");
+        }
+        let script = format!("{STACK}    command: |\n      ```\n      $ ls\n# cat /etc/hosts\n");
+        expect_preflight(name, &script, 0, "No fault found");
+        expect_preflight(
+            name,
+            "{services: {web: {image: 'web:1'}}}",
+            0,
+            "No fault found",
+        );
+    }
+    expect_preflight("networks.yml", "networks:\n  edge:\n", 0, "has no services");
+}
+
+#[test]
+fn an_error_beside_settings_is_found() {
+    for settings in [
+        STACK,
+        "nifi.web.http.port=8080\n",
+        "{\n\"debug\": true\n}\n",
+        "127.0.0.1 localhost\n",
+    ] {
+        for text in [
+            format!("{settings}{LOCKED}"),
+            format!("{LOCKED}\n{settings}"),
+        ] {
+            expect_of("paste.txt", text, 1, "swarm/autolock-locked");
+        }
+    }
+}
+
+#[test]
+fn settings_below_a_sentence_get_advice_and_never_pass() {
+    let ready = "time=\"2026-04-02T09:30:01Z\" level=info msg=\"API listen on /run/docker.sock\"\n";
+    for settings in [
+        STACK,
+        "nifi.web.http.host=localhost\n",
+        "{\n  \"live-restore\": true\n}\n",
+    ] {
+        expect_of(
+            "paste.txt",
+            format!("I have this:\n{settings}"),
+            2,
+            "between two lines of ```",
+        );
+        expect_of(
+            "paste.txt",
+            format!("{ready}{settings}"),
+            3,
+            "between two lines of ```",
+        );
+    }
+}
+
+#[test]
+fn json_is_a_daemon_json_only_if_it_is_no_log() {
+    let record = "{\"debug\":true,\"level\":\"error\",\"msg\":\"accept4: too many open files\"}\n";
+    for name in ["app.json", "app.jsonl", "app"] {
+        expect_of(name, record, 1, "open files");
+        expect_of(name, record.repeat(2), 1, "open files");
+    }
+    expect_of(
+        "node 1.json",
+        "{\"debug\": true,}",
+        1,
+        "dockerd --validate --config-file './node 1.json'",
+    );
+}
+
+#[test]
+fn bytes_that_are_no_text_are_refused() {
+    let utf16 = |text: &str| Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    for (name, text) in [
+        ("hosts", "127.0.0.1 localhost\n"),
+        ("a.properties", "nifi.a=b\n"),
+        ("a.log", LOCKED),
+    ] {
+        expect_of(name, utf16(text), 2, "save it as UTF-8");
+    }
+    let with_odd_byte = [utf16(&format!("\u{feff}{STACK}")), vec![b'a']].concat();
+    expect_of("stack.yml", with_odd_byte, 1, "save the file as UTF-8");
+}
+
+#[test]
+fn a_value_is_read_as_its_program_reads_it() {
+    expect_of(
+        "nifi.properties",
+        "nifi.web.http.port=8080\nnifi.web.http.host=local\\\n    host\n",
+        1,
+        "apps/binds-loopback",
+    );
+    for value in ["!sorrel", "&sorrel", "!sorrel quay"] {
+        let (_, report) = answer(
+            "run",
+            "stack.yml",
+            format!("{STACK}    environment:\n      DB_PASSWORD: {value}\n"),
+        );
+        assert!(
+            report.contains("does not get the value of DB_PASSWORD") && !report.contains("sorrel"),
+            "{report}"
+        );
+    }
+    expect_of(
+        "stack.yml",
+        format!("{STACK}    deploy:\n      replicas: -1\n"),
+        1,
+        "must not be negative",
+    );
+    for items in [r#""gpu=2", "gpu=3""#, r#""gpu=a", "gpu=3""#, r#""gpu=-1""#] {
+        expect_of(
+            "daemon.json",
+            format!(r#"{{"node-generic-resources": [{items}]}}"#),
+            1,
+            "either one count",
+        );
+    }
+}
+
+#[test]
+fn a_good_start_ends_each_error_of_an_earlier_one() {
+    let line = |minute: u8, level: &str, message: &str| {
+        format!("time=\"2026-04-02T09:{minute}:01Z\" level={level} msg=\"{message}\"\n")
+    };
+    let failed = line(10, "info", "Starting up")
+        + &line(
+            11,
+            "fatal",
+            "Error starting cluster component: --cluster-store and --cluster-advertise daemon configurations are incompatible with swarm mode",
+        );
+    let started =
+        line(20, "info", "Starting up") + &line(21, "info", "API listen on /run/docker.sock");
+    expect_of("docker.log", &failed, 1, "cluster-store");
+    for log in [format!("{failed}{started}"), format!("{started}{failed}")] {
+        expect_of("docker.log", log, 0, "No fault found");
+    }
+}
+
+#[test]
+fn the_wrapped_last_words_of_dockerd_are_one_cause() {
+    let words = "failed to start daemon: Error initializing network controller: error obtaining controller instance: failed to create \
+                 NAT chain DOCKER: iptables failed: iptables -t nat -N DOCKER: iptables v1.8.9 (legacy): can't initialize iptables table \
+                 `nat': Table does not exist (do you need to insmod?)";
+    for width in [60, 72, 80, 100, 120, 1_000] {
+        let mut lines = vec![String::new()];
+        for word in words.split(' ') {
+            match lines
+                .last_mut()
+                .filter(|line| line.len() + word.len() < width)
+            {
+                Some(line) => line.extend([word, " "]),
+                None => lines.push(format!("{word} ")),
+            }
+        }
+        expect_of("error.txt", lines.join("\n"), 1, "1 root cause");
+    }
+}
+
+#[test]
+fn the_category_of_a_rule_that_cannot_be_read_is_no_typo() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("a.toml"), "id = “site/a”\n").unwrap();
+    let bundle = fixtures().join("healthy.tar.zst");
+    for word in ["site", "site/a", "!site"] {
+        let (code, said) = doctor_in(
+            folder.path(),
+            &[
+                "run",
+                word,
+                "--checks",
+                ".",
+                "--bundle",
+                bundle.to_str().unwrap(),
+            ],
+        );
+        assert!(
+            code == 3 && said.contains("a.toml"),
+            "{word}: {code} {said}"
+        );
+    }
+}
