@@ -155,6 +155,10 @@ fn is_unlike_a_check(word: &str, catalogue: &Catalogue) -> bool {
     let Some((folder, _)) = word.split_once('/').filter(|_| !word.contains("://")) else {
         return false;
     };
+    // The id of a rule that cannot be read is unknown.
+    if !catalogue.unreadable_rules().is_empty() {
+        return false;
+    }
     let mut categories = catalogue
         .metas()
         .filter_map(|meta| meta.id.split('/').next());

@@ -138,6 +138,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     for problem in &problems {
         report(stack, problem, "docker", out);
     }
+    report_deployed_faults(stack, compose, out);
 
     // If an old docker would refuse more, the check cannot pass without knowing the version.
     if !offline && !by_version.only_old.is_empty() {
@@ -201,22 +202,45 @@ impl VersionProblems {
     }
 }
 
+/// Reports what docker deploys, although it cannot work.
+fn report_deployed_faults(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
+    let unset_lines = unset_lines(stack, compose);
+    for Refused { line, what, .. } in compose
+        .faults
+        .iter()
+        .filter(|it| it.is_deployed && !unset_lines.contains(&it.line))
+    {
+        let summary = format!(
+            "docker deploys {}, but it cannot work: {what}",
+            describe_line(stack, *line)
+        );
+        out.report(Subject::Cluster, summary, quote_stack_line(stack, *line))
+            .remedy(edit!(
+                "stack/correct-file",
+                &file_and_line(stack, *line),
+                edit = "correct this line"
+            ));
+    }
+}
+
+fn unset_lines(stack: &Stack, compose: &Compose) -> BTreeSet<u32> {
+    let variables = surroundings(stack)
+        .into_iter()
+        .flat_map(|known| unset_variables(compose, known));
+    variables.map(|variable| variable.line).collect()
+}
+
 /// Leaves out the lines with an unset variable, which `stack/variable-unset` reports.
 fn parser_faults(stack: &Stack, compose: &Compose) -> Vec<Problem> {
     const NAME_BASE_FILE: &str = "if this file overrides another one, name that one first with another --stack; otherwise add the image";
 
-    let unset_lines: Vec<u32> = match surroundings(stack) {
-        Ok(known) => unset_variables(compose, known)
-            .map(|variable| variable.line)
-            .collect(),
-        Err(_) => Vec::new(),
-    };
+    let unset_lines = unset_lines(stack, compose);
 
     let mut problems = Vec::new();
     for refused in compose
         .faults
         .iter()
-        .filter(|refused| !unset_lines.contains(&refused.line))
+        .filter(|refused| !refused.is_deployed && !unset_lines.contains(&refused.line))
     {
         problems.push(if may_need_base(refused, stack, compose) {
             Problem {

@@ -18,6 +18,7 @@ pub(crate) fn find_repetitions(text: &str) -> Vec<Range<usize>> {
     let secrets = secret_places(text);
     let mut distinctive = Literals::default();
     let mut places = Vec::new();
+    let mut whole_words = BTreeSet::new();
     for secret in &secrets {
         let value = secret_value(text, secret);
         let mut plain = BTreeSet::new();
@@ -34,9 +35,16 @@ pub(crate) fn find_repetitions(text: &str) -> Vec<Range<usize>> {
         // The login of a URL is often the name of its host or its database as well.
         if !text[secret.end..].starts_with('@') {
             places.extend(find_nearby(&plain, text, secret));
+            whole_words.extend(
+                plain
+                    .get(value)
+                    .filter(|it| it.len() >= MIN_DISTANT_LENGTH)
+                    .copied(),
+            );
         }
     }
     places.extend(distinctive.places(text));
+    places.extend(find_anywhere(whole_words, text));
 
     places.retain(|place| {
         let next = secrets.partition_point(|secret| secret.end <= place.start);
@@ -58,6 +66,26 @@ fn secret_value<'t>(text: &'t str, secret: &Range<usize>) -> &'t str {
 
 fn is_common(word: &str) -> bool {
     crate::is_ordinary(word) || word.parse::<u16>().is_ok() || crate::is_secret(word)
+}
+
+/// Finds secrets that are one plain word. One that is also a part of a name, as in `wordpress:6` or `shop_keycloak`, is public.
+fn find_anywhere(mut words: BTreeSet<&str>, text: &str) -> Vec<Range<usize>> {
+    if words.is_empty() {
+        return Vec::new();
+    }
+    let mut places = runs(text);
+    places.retain(|run| words.contains(&text[run.clone()]));
+    for run in &places {
+        let (before, after) = (&text[..run.start], &text[run.end..]);
+        let has_tag = after
+            .strip_prefix(':')
+            .is_some_and(|tag| tag.starts_with(char::is_alphanumeric));
+        if before.ends_with(['_', '/']) || after.starts_with(['_', '/']) || has_tag {
+            words.remove(&text[run.clone()]);
+        }
+    }
+    places.retain(|run| words.contains(&text[run.clone()]));
+    places
 }
 
 fn find_nearby(words: &BTreeSet<&str>, text: &str, secret: &Range<usize>) -> Vec<Range<usize>> {

@@ -30,7 +30,7 @@ fn a_gate_takes_a_file_as_docker_does() {
         ] {
             expect_preflight(name, &text, 1, "stack/malformed");
         }
-        let script = format!("{STACK}    command: |\n      ```\n      $ ls\n# cat /etc/hosts\n");
+        let script = format!("{STACK}    command: |\n      ```\n      $$ ls\n# cat /etc/hosts\n");
         expect_preflight(name, &script, 0, "No fault found");
         expect_preflight(
             name,
@@ -135,6 +135,24 @@ fn a_value_is_read_as_its_program_reads_it() {
         format!("{STACK}    deploy:\n      replicas: -1\n"),
         1,
         "must not be negative",
+    );
+    expect_of(
+        "stack.yml",
+        format!("{STACK}    volumes: [data]\n"),
+        1,
+        "docker deploys line 4, but it cannot work",
+    );
+    expect_of(
+        "stack.yml",
+        format!("{STACK}    user: 2001-01-01\n"),
+        1,
+        "as a date from 28 on",
+    );
+    expect_of(
+        "stack.yml",
+        format!("{STACK}    deploy:\n      replicas: 2.0\n"),
+        0,
+        "No fault found",
     );
     for items in [r#""gpu=2", "gpu=3""#, r#""gpu=a", "gpu=3""#, r#""gpu=-1""#] {
         expect_of(

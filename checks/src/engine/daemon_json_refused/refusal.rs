@@ -150,6 +150,7 @@ pub(super) fn find_refusals(
                 .or_else(|| check_value(key, value, option, version))
                 .or_else(|| check_labels(key, value))
                 .or_else(|| check_resources(key, value))
+                .or_else(|| check_gateways(key, value))
                 .or_else(|| check_flag_conflict(key, value, option, process?)),
             // The key is not an option, but the name of an option's flag, such as `host` for `hosts`. dockerd ignores it.
             None if is_daemon_option(key) => None,
@@ -428,6 +429,19 @@ fn check_resources(key: &str, value: &Value) -> Option<Refusal> {
             "in \"{key}\", {kind} must have either one count that is not negative, or only names"
         ),
         advice: format!("give {kind} one count, or only names"),
+        edits: Vec::new(),
+    })
+}
+
+fn check_gateways(key: &str, value: &Value) -> Option<Refusal> {
+    let addresses = value.as_array().filter(|_| key == "host-gateway-ips")?;
+    let is_ipv6 = |address: &&Value| address.as_str().is_some_and(|it| it.contains(':'));
+    let of_ipv6 = addresses.iter().filter(is_ipv6).count();
+    (of_ipv6.max(addresses.len() - of_ipv6) > 1).then(|| Refusal {
+        key: key.to_owned(),
+        reason: Reason::Invalid,
+        problem: format!("\"{key}\" has two addresses of one IP version"),
+        advice: "keep one of them".to_owned(),
         edits: Vec::new(),
     })
 }

@@ -24,6 +24,7 @@ pub use verdict::{JudgedText, judge_text};
 
 use crate::policy::Policy;
 use paste::{Entry, Paste};
+use relevance::Sieve;
 use swarm_catalogue::{ErrorSource, KnownErrors, Meaning, Row};
 use swarm_checks::built_in;
 use swarm_checks::engine::{Known, known_line};
@@ -33,6 +34,8 @@ use swarm_model::conditions::{CausalLinks, Layer};
 use swarm_model::{Condition, Effect, Meta, Severity};
 use swarm_terminal::error::ExpectedError;
 
+/// For fewer messages, it is quicker to look each one up.
+const MIN_MESSAGES_TO_SIFT: usize = 40;
 /// One kind of error is listed with at most so many different values.
 const MAX_ANSWERS_OF_A_KIND: usize = 20;
 /// A message that is harmless now and then stops being routine when it occurs this often.
@@ -237,16 +240,22 @@ fn look_up(paste: &Paste, is_engine_log: bool, errors: KnownErrors) -> Explained
         has_engine_lines: has_engine_lines(paste, errors),
     };
     let mut log_answers = lookup.keep_plausible(by_checks::explain_log(paste, errors));
+    let sieve = (paste.entries.len() >= MIN_MESSAGES_TO_SIFT).then(|| Sieve::new(errors));
+    let may_matter = |entry: &Entry| sieve.as_ref().is_none_or(|sieve| sieve.may_explain(entry));
     for entry in &paste.entries {
         let is_about_entry =
             |answer: &mut ExplainedError| entry.numbers.first() == Some(&answer.line);
-        let about_entry = log_answers.extract_if(.., is_about_entry).collect();
-        explained.add(entry, lookup, about_entry);
+        let about_entry = Vec::from_iter(log_answers.extract_if(.., is_about_entry));
+        if !about_entry.is_empty() || may_matter(entry) {
+            explained.add(entry, lookup, about_entry);
+        }
     }
     explained.answers.append(&mut log_answers);
 
     for run in paste.runs() {
-        explained.add_wrapped(run, errors);
+        if let Some(joined) = Entry::joined(run).filter(may_matter) {
+            explained.add_wrapped(run, &joined, errors);
+        }
     }
     // A single message that is neither explained nor routine may be a few words out of a known one.
     if let [entry] = paste.entries.as_slice()
@@ -401,15 +410,14 @@ impl Explained {
     }
 
     /// Adds the error that shows only when lines that a terminal has wrapped are joined again.
-    fn add_wrapped(&mut self, run: &[Entry], errors: KnownErrors) {
+    fn add_wrapped(&mut self, run: &[Entry], joined: &Entry, errors: KnownErrors) {
         let is_about =
             |answer: &ExplainedError, entry: &Entry| entry.numbers.contains(&answer.line);
         let mut specific = self.answers.iter().filter(|answer| !answer.is_vague);
         if specific.any(|answer| run.iter().any(|entry| is_about(answer, entry))) {
             return;
         }
-        let Some(answer) = Entry::joined(run).and_then(|it| rows::explain_wrapped(&it, errors))
-        else {
+        let Some(answer) = rows::explain_wrapped(joined, errors) else {
             return;
         };
         // Joining adds nothing if a single line matches the same row.

@@ -1,9 +1,9 @@
 //! How much a line of a long text can matter, which is far quicker to tell than what it means.
 
-use super::paste::UNZONED;
+use super::paste::{Entry, UNZONED};
 use aho_corasick::{AhoCorasick, BuildError};
 use swarm_catalogue::{ErrorClass, ErrorSource, KnownErrors, Pattern};
-use swarm_facts::log::Line;
+use swarm_facts::log::{Level, Line};
 use swarm_facts::parse::log::read;
 
 /// The words of most errors that the catalogue lacks.
@@ -44,9 +44,10 @@ pub(super) struct Sieve {
 
 impl Sieve {
     pub(super) fn new(errors: KnownErrors) -> Self {
+        // The rows of two places only classify a line, and are no errors.
         let places = ErrorSource::ALL.iter();
         let rows = places
-            .filter(|place| **place != ErrorSource::Context)
+            .filter(|place| ![ErrorSource::Context, ErrorSource::Sign].contains(place))
             .flat_map(|place| place.rows())
             .chain(errors.own.iter().copied())
             .filter(|row| row.kind != Some(ErrorClass::Routine));
@@ -58,6 +59,14 @@ impl Sieve {
             .ascii_case_insensitive(true)
             .build(phrases.into_iter().chain(ALARMING_WORDS));
         Self { search, patterns }
+    }
+
+    /// Whether a message can get an answer of its own, or be listed as an unknown error.
+    pub(super) fn may_explain(&self, entry: &Entry) -> bool {
+        entry.named_level() >= Some(Level::Warning)
+            || entry.is_task_error
+            || entry.text.ends_with('…')
+            || self.relevance_of(&entry.text) >= Relevance::Alarming
     }
 
     pub(super) fn relevance_of(&self, line: &str) -> Relevance {

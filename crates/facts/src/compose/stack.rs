@@ -230,6 +230,8 @@ pub struct Refused {
     pub path: Vec<String>,
     /// The reason, with the place.
     pub what: String,
+    /// Whether the deploy succeeds all the same, and only the service cannot work.
+    pub is_deployed: bool,
 }
 
 impl Refused {
@@ -238,6 +240,7 @@ impl Refused {
             line,
             path: path.iter().map(|key| (*key).to_owned()).collect(),
             what: message.into(),
+            is_deployed: false,
         }
     }
 

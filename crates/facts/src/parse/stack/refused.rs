@@ -141,7 +141,9 @@ impl ServiceChecker<'_> {
             let keys = ["ports", &index.to_string()];
             let text = entry.text().unwrap_or_default();
             let ports = parse_ports(entry);
-            if ports.is_empty() && !is_redacted(text) {
+            if entry.is_map() && entry.get("target").is_none() {
+                self.warn_of(entry.line, &keys, "has no target");
+            } else if ports.is_empty() && !is_redacted(text) {
                 self.refuse(entry.line, &keys, &format!("is not a port: {text:?}"));
             }
             // An entry in the long form is a mapping and has no text.
@@ -189,14 +191,33 @@ impl ServiceChecker<'_> {
         }
     }
 
+    /// Notes a fault that only shows after the deploy.
+    fn warn_of(&mut self, line: u32, keys: &[&str], problem: &str) {
+        self.refuse(line, keys, problem);
+        if let Some(fault) = self.faults.last_mut() {
+            fault.is_deployed = true;
+        }
+    }
+
+    /// Only the nodes check the target of a mount.
+    fn check_target(&mut self, item: &Yaml, keys: &[&str], target: &str) {
+        // A Windows path (`\`) was split at its drive's colon, so it cannot be judged. Nor can a redacted path (`*`).
+        if !target.starts_with('/') && !target.contains(['\\', '*']) {
+            let problem = format!("has the target {target:?}, which is not an absolute path");
+            self.warn_of(item.line, keys, &problem);
+        }
+    }
+
     fn check_mounts(&mut self) {
         for (index, item) in self.yaml.items_of("volumes").iter().enumerate() {
             let keys = ["volumes", &index.to_string()];
             if let Some(problem) = item.text().and_then(find_short_mount_problem) {
                 self.refuse(item.line, &keys, &problem);
-            } else if let Some(mount) = parse_mount(item)
-                && let Some(problem) = find_mount_problem(item, &mount.value)
-            {
+            } else if let Some(mount) = parse_mount(item) {
+                let Some(problem) = find_mount_problem(item, &mount.value) else {
+                    self.check_target(item, &keys, &mount.value.target);
+                    continue;
+                };
                 // An empty source may come from an unset variable, so point to the line of the source.
                 let line = if mount.value.source.is_empty() {
                     mount.line
@@ -259,7 +280,9 @@ impl ServiceChecker<'_> {
             );
 
             let keys = ["deploy", config, "max_failure_ratio"];
-            if let Some(WithLine { line, value }) = self.text_at(&keys)
+            // The managers check only the ratio of updates.
+            if config == "update_config"
+                && let Some(WithLine { line, value }) = self.text_at(&keys)
                 && let Ok(ratio) = value.parse::<f64>()
                 && !(0.0..=1.0).contains(&ratio)
             {
@@ -363,7 +386,7 @@ fn describe_invalid_image(image: &str) -> String {
     }
 }
 
-/// Why docker cannot convert a mount, or why no node accepts it.
+/// Why docker cannot convert a mount.
 fn find_mount_problem(item: &Yaml, mount: &StackMount) -> Option<String> {
     const TYPES: [&str; 6] = ["volume", "bind", "tmpfs", "npipe", "cluster", "image"];
 
@@ -379,13 +402,7 @@ fn find_mount_problem(item: &Yaml, mount: &StackMount) -> Option<String> {
         Some(kind) if has_options_of_other_type(item, kind) => {
             format!("has the type {kind} and options of another type")
         }
-        _ if mount.target.starts_with('/') => return None,
-        // A Windows path (`\`) was split at its drive's colon, so it cannot be judged. Nor can a redacted path (`*`).
-        _ if mount.target.contains(['\\', '*']) => return None,
-        _ => format!(
-            "has the target {:?}, which is not an absolute path",
-            mount.target
-        ),
+        _ => return None,
     };
     Some(problem)
 }

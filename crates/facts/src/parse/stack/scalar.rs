@@ -4,12 +4,26 @@ pub(super) fn is_bool(text: &str) -> bool {
     matches!(text, "true" | "True" | "TRUE" | "false" | "False" | "FALSE")
 }
 
-/// `42`, `65_536`, `0x1f`, `0o440` or `0b11`, of at most 64 bits.
-pub(super) fn is_integer(text: &str) -> bool {
-    integer(text).is_some()
+/// The value of an integer, or of a number such as `2.0` or `1e3`, which docker takes for one.
+pub(super) fn whole_number(text: &str) -> Option<i128> {
+    integer(text).or_else(|| {
+        let number = text.parse::<f64>().ok().filter(|_| is_number(text))?;
+        (number.fract() == 0.0 && number.abs() < u64::MAX as f64).then_some(number as i128)
+    })
 }
 
-/// The value of an integer. A leading zero makes it octal.
+/// `2001-01-01`, alone or with a time.
+pub(super) fn is_date(text: &str) -> bool {
+    let (date, time) = text.split_once(['T', 't', ' ']).unwrap_or((text, "0:0:0"));
+    date.find('-') == Some(4)
+        && jiff::civil::Date::strptime("%Y-%m-%d", date).is_ok()
+        && time.matches(':').count() >= 2
+        && time
+            .bytes()
+            .all(|byte| byte.is_ascii_digit() || b":.Z+-".contains(&byte))
+}
+
+/// The value of `42`, `65_536`, `0x1f`, `0o440` or `0b11`, of at most 64 bits. A leading zero makes it octal.
 pub(super) fn integer(text: &str) -> Option<i128> {
     let bare = text
         .strip_prefix(['-', '+'])
@@ -38,5 +52,5 @@ pub(super) fn is_number(text: &str) -> bool {
     let has_only_numerals = text
         .bytes()
         .all(|byte| byte.is_ascii_digit() || b"+-.eE".contains(&byte));
-    is_integer(text) || (has_only_numerals && text.parse::<f64>().is_ok())
+    integer(text).is_some() || (has_only_numerals && text.parse::<f64>().is_ok())
 }

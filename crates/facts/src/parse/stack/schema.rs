@@ -3,7 +3,7 @@
 //! The tables describe the file from [`ROOT`] down. For example, `("init", 7, Literal(&Bool))` says that `init` needs format 3.7 and
 //! takes a boolean without a variable. [`validate`] walks a file along these tables, and records faults and required versions.
 
-use super::scalar::{is_bool, is_integer, is_number};
+use super::scalar::{is_bool, is_date, is_number, whole_number};
 use super::values::{is_redacted, parse_nanoseconds, parse_size};
 use super::yaml::{Style, Yaml, YamlValue};
 use crate::compose::stack::{Refused, WithLine};
@@ -11,8 +11,6 @@ use std::collections::BTreeSet;
 
 /// The kind of a value.
 enum Shape {
-    /// Anything.
-    Any,
     /// A string. An unquoted number or boolean does not count.
     Text,
     /// A text such as `1m30s`.
@@ -71,7 +69,7 @@ type Key = (&'static str, u32, Shape);
 use Shape::*;
 
 const ROOT: &[Key] = &[
-    ("version", 0, Any),
+    ("version", 0, Nullable(&TextOrNumber)),
     ("services", 0, Named(&Map(SERVICE))),
     ("networks", 0, Named(&Nullable(&Map(NETWORK)))),
     ("volumes", 0, Named(&Nullable(&Map(VOLUME)))),
@@ -140,7 +138,7 @@ const SERVICE: &[Key] = &[
     ("restart", 0, Text),
     ("secrets", 1, List(&FileReference)),
     ("security_opt", 0, Unique(&List(&Text))),
-    ("shm_size", 0, TextOrNumber),
+    ("shm_size", 0, Text),
     ("stdin_open", 0, Bool),
     ("stop_grace_period", 0, Duration),
     ("stop_signal", 0, Text),
@@ -411,7 +409,6 @@ fn check(field: &Field<'_>, shape: &Shape, out: &mut Validation) {
     let is_map = value.is_map();
 
     match shape {
-        Any => {}
         Text | Duration | Size | OneOf(_) | Integer | Count | Number | TextOrNumber | Bool => {
             check_scalar(field, shape, out)
         }
@@ -552,6 +549,18 @@ fn check_scalar(field: &Field<'_>, shape: &Shape, out: &mut Validation) {
     let place = field.path.join(".");
     let text = field.value.text().unwrap_or_default();
     match (problem_now, problem_before) {
+        (None, None)
+            if matches!(
+                (shape, &field.value.kind),
+                (Text, YamlValue::Scalar(_, Style::Plain))
+            ) && is_date(text) =>
+        {
+            let message = format!(
+                "{place} must be a string: docker reads {text} as a date from 28 on; put it in quotes"
+            );
+            out.refused_from
+                .push(WithLine::new(field.line, (STRICT_BOOLEANS_SINCE, message)));
+        }
         (None, None) => {}
         (Some(problem), Some(_)) => out.refuse(field, &problem),
         (Some(problem), None) => {
@@ -613,7 +622,7 @@ fn find_scalar_problem(value: &Yaml, shape: &Shape) -> Option<String> {
         }
         Text | Duration | Size | OneOf(_) => is_text,
         Integer | Count => {
-            (is_plain && is_integer(text))
+            (is_plain && whole_number(text).is_some())
                 || (is_from_variable && text.parse::<i64>().is_ok())
                 || is_redacted(text)
         }

@@ -1,6 +1,7 @@
 //! Parses single values of a compose file: ports, mounts, sizes and durations.
 
-use super::yaml::Yaml;
+use super::scalar::whole_number;
+use super::yaml::{Style, Yaml, YamlValue};
 use crate::cluster::service::Resources;
 use crate::compose::stack::{StackMount, StackPort, WithLine};
 use crate::system::host::Protocol;
@@ -41,6 +42,12 @@ pub(super) fn file_target(item: &Yaml) -> &Yaml {
 /// Parses one entry of `ports`, which may be a range. An invalid entry has no ports.
 pub(super) fn parse_ports(yaml: &Yaml) -> Vec<WithLine<StackPort>> {
     let ports = match yaml.text() {
+        Some(text)
+            if matches!(yaml.kind, YamlValue::Scalar(_, Style::Plain))
+                && let Some(number) = whole_number(text) =>
+        {
+            parse_short_ports(&number.to_string()).unwrap_or_default()
+        }
         Some(text) => parse_short_ports(text).unwrap_or_default(),
         None => parse_long_port(yaml).into_iter().collect(),
     };
@@ -51,9 +58,10 @@ pub(super) fn parse_ports(yaml: &Yaml) -> Vec<WithLine<StackPort>> {
 }
 
 fn parse_long_port(yaml: &Yaml) -> Option<StackPort> {
+    let port = |key| whole_number(yaml.text_of(key)?)?.try_into().ok();
     Some(StackPort {
-        published: yaml.text_of("published").and_then(|port| port.parse().ok()),
-        target: yaml.text_of("target")?.parse().ok()?,
+        published: port("published"),
+        target: port("target")?,
         protocol: parse_protocol(yaml.text_of("protocol").unwrap_or("tcp")),
         ingress: yaml.text_of("mode") != Some("host"),
     })

@@ -509,7 +509,7 @@ mod tests {
             let alias = format!("*a{}, ", n - 1).repeat(9);
             text.push_str(&format!("a{n}: &a{n} [{}]\n", alias.trim_end_matches(", ")));
         }
-        assert!(parse(&text).unwrap_err().what.contains("too many"));
+        assert!(parse(&text).unwrap_err().what.contains("1,000,000 values"));
         assert!(parse("a: &a [*a]").is_err());
         assert!(parse(&"[".repeat(10_000)).is_err());
     }
