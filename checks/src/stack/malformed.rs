@@ -132,7 +132,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .remedy(edit!(
                 "stack/correct-file",
                 &file_and_line(stack, 1),
-                edit = "add the services, or name the file that has them first"
+                edit = "add the services or name their file first"
             ));
     }
     for problem in &problems {

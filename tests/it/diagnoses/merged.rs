@@ -53,7 +53,7 @@ fn what_is_odd_about_the_company_is_said() {
     let apart = notes(&[&manager, &taken_later(&worker, 120)]);
     assert_eq!(apart.len(), 1, "{apart:?}");
     assert!(
-        apart[0].starts_with("they were taken 2 h 0 min apart, node1 at "),
+        apart[0].starts_with("they were taken 2 h apart, node1 at "),
         "{apart:?}"
     );
 

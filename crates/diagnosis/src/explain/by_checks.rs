@@ -3,7 +3,7 @@
 use super::paste::{Entry, ORIGIN, Paste};
 use super::time_order::{TimedLog, UNDATED};
 use super::{Advice, ExplainedError};
-use crate::files::diagnosis::blank;
+use crate::judge::of_file::blank;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use swarm_catalogue::KnownErrors;

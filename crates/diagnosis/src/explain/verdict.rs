@@ -6,7 +6,7 @@
 use super::by_checks::{MAX_ENGINES, PastedLog, answer_from_finding, engine_logs};
 use super::paste::{Entry, Paste};
 use super::{Explained, ExplainedError, LogText, has_engine_lines, look_up, order};
-use crate::files::diagnosis::{bundle_with, combine, judge_file_after, judge_results};
+use crate::judge::of_file::{bundle_with, combine, judge_file_after, judge_results};
 use crate::judge::{Cause, Diagnosis, Extent, Outcome};
 use crate::policy::Policy;
 use swarm_facts::artifact::EngineLog;

@@ -3,12 +3,11 @@
 //! Begin at [`UserFile`]. `explain` judges logs and other texts, and the checks of stacks need the files beside them.
 
 mod blocks;
-pub(crate) mod diagnosis;
 mod kind;
 mod settings;
 mod user_file;
 
-pub use diagnosis::{combine, with_unread};
+pub use crate::judge::of_file::{combine, with_unread};
 pub use kind::FileKind;
 pub use settings::{examine_daemon_json, examine_hosts, examine_nifi_properties};
 pub use user_file::{Otherwise, Settings, UserFile};

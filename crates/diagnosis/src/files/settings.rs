@@ -1,6 +1,6 @@
 //! Examines a file of settings on its own, without an engine.
 
-use super::diagnosis::{bundle_with, combine, judge_file, judge_results};
+use crate::judge::of_file::{bundle_with, combine, judge_file, judge_results};
 use crate::judge::{Diagnosis, Extent};
 use crate::policy::Policy;
 use swarm_checks::files::{

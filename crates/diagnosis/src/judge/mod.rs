@@ -8,6 +8,7 @@ mod header;
 mod host_notes;
 mod map;
 mod mounted_secrets;
+pub(crate) mod of_file;
 mod outcome;
 mod output;
 mod particulars;

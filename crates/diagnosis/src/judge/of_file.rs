@@ -1,6 +1,6 @@
 //! Makes the diagnosis of a file, with the same policy and root causes as that of a node.
 
-use crate::judge::{Diagnosis, ExaminedHost, Extent, Outcome, run_checks};
+use super::{Diagnosis, ExaminedHost, Extent, Outcome, run_checks};
 use crate::policy::Policy;
 use swarm_facts::artifact::Artifact;
 use swarm_facts::bundle::{self, ArtifactStatus, Bundle, Manifest};
