@@ -89,7 +89,10 @@ async fn judge_settings(
 ) -> Result<Diagnosis, ExpectedError> {
     let bytes = &settings.bytes;
     Ok(match settings.kind {
-        FileKind::DaemonJson => files::examine_daemon_json(name, bytes, policy),
+        FileKind::DaemonJson => {
+            let is_file = settings.lines.is_none() && path != Path::new("-");
+            files::examine_daemon_json(name, bytes, is_file, policy)
+        }
         FileKind::NifiProperties => files::examine_nifi_properties(name, bytes, policy),
         FileKind::Hosts => files::examine_hosts(name, bytes, policy),
         FileKind::Stack => {

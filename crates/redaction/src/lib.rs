@@ -29,6 +29,7 @@ pub use harmless::{Harmless, WITHHELD, is_domain, is_ordinary, is_plain};
 pub use names::is_secret;
 pub use output::{redact_output, redact_tokens};
 pub use redact::redact;
+pub use repetitions::repeatable_secrets;
 pub use secrets::Secrets;
 #[doc(hidden)]
 pub use shorten::shorten;

@@ -32,7 +32,7 @@ pub fn redact(text: &str) -> Cow<'_, str> {
         return Cow::Borrowed(text);
     };
 
-    // A replacement can reveal another secret. For example, removing a private key joins the lines around it.
+    // A replacement can reveal another secret.
     for _ in 1..MAX_ROUNDS {
         let Cow::Owned(again) = redact_once(&clean) else {
             break;
@@ -58,6 +58,8 @@ fn redact_parts(text: &str, parts: impl Iterator<Item = Range<usize>>) -> Cow<'_
     for place in places {
         clean.push_str(&text[copied..place.start]);
         clean.push_str(MARK);
+        // Later lines keep their numbers.
+        clean.extend(text[place.clone()].matches('\n'));
         copied = place.end;
     }
     clean.push_str(&text[copied..]);

@@ -55,6 +55,21 @@ pub(crate) fn find_repetitions(text: &str) -> Vec<Range<usize>> {
     places
 }
 
+/// The words of the secrets in a text that would be masked in its other lines too.
+pub fn repeatable_secrets(text: &str) -> Vec<&str> {
+    let mut found = Vec::new();
+    for secret in secret_places(text) {
+        let value = secret_value(text, &secret);
+        let is_login = text[secret.end..].starts_with('@');
+        let words = value.split([' ', '\t', '\n', '"', '\'', '\\']);
+        found.extend(words.filter(|word| {
+            is_distinctive(word)
+                || (*word == value && word.len() >= MIN_DISTANT_LENGTH && !is_login)
+        }));
+    }
+    found
+}
+
 /// Of `user:password@`, only the password is secret elsewhere.
 fn secret_value<'t>(text: &'t str, secret: &Range<usize>) -> &'t str {
     let value = &text[secret.clone()];

@@ -57,6 +57,12 @@ fn an_error_beside_settings_is_found() {
             expect_of("paste.txt", text, 1, "swarm/autolock-locked");
         }
     }
+    expect_of(
+        "hosts",
+        format!("127.0.0.1 localhost\n{LOCKED}"),
+        1,
+        "swarm/autolock-locked",
+    );
 }
 
 #[test]
@@ -225,4 +231,87 @@ fn the_category_of_a_rule_that_cannot_be_read_is_no_typo() {
             "{word}: {code} {said}"
         );
     }
+}
+
+#[test]
+fn valid_settings_above_other_lines_are_judged_but_never_called_malformed() {
+    expect_of(
+        "paste.txt",
+        "{\"live-restore\": true}\nWhy?\n",
+        1,
+        "engine/live-restore",
+    );
+    for settings in [STACK, "{\n  \"debug\": true\n}\n"] {
+        expect_of(
+            "paste.txt",
+            format!("{settings}Is that right?\n"),
+            3,
+            "between two lines of ```",
+        );
+    }
+    expect_of(
+        "paste.txt",
+        "me@a ~ % cat a\n{\n\"debug\": true\n}me@a ~ % ",
+        0,
+        "No fault found",
+    );
+}
+
+#[test]
+fn a_private_key_shifts_no_line() {
+    let key = "-----BEGIN PRIVATE KEY-----\nMIIEvQIBADANBgkq\nhkiG9w0BAQEFAASC\n-----END PRIVATE KEY-----\n";
+    expect_of("paste.txt", format!("{key}{LOCKED}"), 1, "paste.txt:5:");
+}
+
+#[test]
+fn what_a_long_text_drops_still_masks_and_explains_what_it_keeps() {
+    let word = |number: usize| {
+        String::from_iter(format!("{number:o}").bytes().map(|it| char::from(it + 49)))
+    };
+    let other = String::from_iter((0..3_000).map(|it| format!("copied the folder {}\n", word(it))));
+    let (_, report) = answer(
+        "run",
+        "a.log",
+        format!(
+            "DB_PASSWORD=Hazel7Brook\n{other}bind source path does not exist: /srv/Hazel7Brook\n"
+        ),
+    );
+    assert!(
+        report.contains("/srv/") && !report.contains("Hazel"),
+        "{report}"
+    );
+    let wrapped = "The network app cannot be used with services. Only\nnetworks scoped to the swarm can be used\n";
+    expect_of(
+        "a.log",
+        format!("{wrapped}{other}"),
+        1,
+        "service/change-refused",
+    );
+}
+
+#[test]
+fn hosts_with_long_names_stay_apart() {
+    let line = |host: u8, text: &str| {
+        format!("Apr  2 09:30:01 swarm-worker-{host:02} dockerd[7]: {text}\n")
+    };
+    let info = |host, message: &str| {
+        line(
+            host,
+            &format!("time=\"2026-04-02T09:30:01Z\" level=info msg=\"{message}\""),
+        )
+    };
+    let life = |host| {
+        info(host, "Starting up")
+            + &line(
+                host,
+                "failed to start daemon: mkdir /var/lib/docker: read-only file system",
+            )
+    };
+    let again = |host| info(host, "Starting up") + &info(host, "API listen on /run/docker.sock");
+    let log = String::from_iter(
+        (0..20)
+            .map(life)
+            .chain((0..20).filter(|it| *it != 9).map(again)),
+    );
+    expect_of("a.log", log, 1, "swarm-worker-09");
 }

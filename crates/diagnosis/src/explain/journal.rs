@@ -51,6 +51,12 @@ impl Records {
                 record.insert(name.to_owned(), value);
             }
         }
+        // A list of variables may have one that is called MESSAGE.
+        let is_of_journal = |(_, line): &(u32, String)| {
+            line.contains("SYSLOG_IDENTIFIER")
+                || line.trim_start_matches([' ', '\t', '"']).starts_with('_')
+        };
+        let message_line = message_line.filter(|_| self.fields.iter().any(is_of_journal));
         match message_line {
             Some(number) => pass(number, &Value::Object(record).to_string()),
             None => self

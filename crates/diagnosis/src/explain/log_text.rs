@@ -5,13 +5,14 @@
 
 use super::journal::Records;
 use super::lines::{MAX_LINE_BYTES, for_each_line};
+use super::named_secrets::NamedSecrets;
 use super::relevance::{Relevance, Sieve};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Read};
 use std::ops::RangeInclusive;
 use swarm_catalogue::KnownErrors;
-use swarm_facts::parse::log::kind_of;
+use swarm_facts::parse::log::kind_on_host;
 
 const KEPT_AT_EACH_END: usize = 8;
 /// What a line takes beside its text, in bytes.
@@ -20,11 +21,13 @@ const LINE_OVERHEAD: usize = 64;
 const MIN_BYTES_TO_SIFT: usize = 128 << 10;
 
 /// What is held of a text.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct LogText {
     /// In the order of the text, without the empty ones.
     pub(super) lines: Vec<KeptLine>,
-    /// The lines that are judged as settings. They only show which values are secrets.
+    /// Lines that name the secrets of the whole text.
+    pub(super) secrets: String,
+    /// The lines that are judged as settings, and so are no messages.
     pub(crate) settings: Vec<RangeInclusive<u32>>,
     /// What was not read, as sentences that name the limit.
     pub(crate) unread: Vec<String>,
@@ -50,8 +53,10 @@ impl LogText {
     ) -> io::Result<Self> {
         let mut held = Held::default();
         let mut records = Records::default();
+        let mut secrets = NamedSecrets::default();
         let first_cut = for_each_line(from, |number, line| {
             see(number, line);
+            secrets.add(line);
             records.add(number, line, |number, line| held.add(number, line, errors));
         })?;
         records.finish(|number, line| held.add(number, line, errors));
@@ -74,6 +79,7 @@ impl LogText {
         lines.sort_by_key(|line| line.number);
         Ok(Self {
             lines,
+            secrets: secrets.into_lines(),
             settings: Vec::new(),
             unread: cut.into_iter().chain(lost).collect(),
         })
@@ -107,7 +113,7 @@ impl Held {
         if text.trim_ascii().is_empty() {
             return;
         }
-        let series = self.series.entry(kind_of(text.as_bytes())).or_default();
+        let series = self.series.entry(kind_on_host(text)).or_default();
         self.bytes += series.push(number, text);
         if self.bytes - self.bytes_when_sifted > MIN_BYTES_TO_SIFT.max(self.bytes_when_sifted / 4) {
             self.sift(errors);
@@ -118,17 +124,23 @@ impl Held {
     fn sift(&mut self, errors: KnownErrors) {
         let sieve = self.sieve.get_or_insert_with(|| Sieve::new(errors));
         let mut all = Vec::from_iter(std::mem::take(&mut self.series));
+        all.sort_by_key(|(_, series)| series.first.first().map(|line| line.number));
+        let mut new = Vec::from_iter(
+            all.iter_mut()
+                .map(|(_, it)| it)
+                .filter(|it| it.relevance.is_none()),
+        );
+        let samples = Vec::from_iter(new.iter().filter_map(|series| series.first.first()));
+        let relevances = sieve.relevances_of(&samples);
+        for (series, relevance) in new.iter_mut().zip(relevances) {
+            series.relevance = Some(relevance);
+        }
         all.sort_by_key(|(_, series)| Reverse(series.last_number()));
 
         let mut taken = BTreeMap::<Relevance, usize>::new();
         self.bytes = 0;
-        all.retain_mut(|(_, series)| {
-            let Some(sample) = series.first.first() else {
-                return false;
-            };
-            let relevance = *series
-                .relevance
-                .get_or_insert_with(|| sieve.relevance_of(&sample.text));
+        all.retain(|(_, series)| {
+            let relevance = series.relevance.unwrap_or(Relevance::Known);
             let taken = taken.entry(relevance).or_default();
             *taken += series.bytes();
             let has_room = *taken <= relevance.room();

@@ -8,6 +8,7 @@ mod by_checks;
 mod journal;
 mod lines;
 mod log_text;
+mod named_secrets;
 mod order;
 mod paste;
 mod relevance;
@@ -92,6 +93,8 @@ pub struct ExplainedError {
     assumes_engine_wrote_it: bool,
     /// The log level, if the line is in the format of a program other than the engine.
     program_level: Option<Level>,
+    /// Whether the engine logs with it that a task has failed.
+    is_task_failure: bool,
     /// The log level, in any format.
     level: Option<Level>,
     /// When it was last written, as a position in the log.
@@ -145,6 +148,7 @@ impl ExplainedError {
             has_reason_elsewhere: false,
             assumes_engine_wrote_it: false,
             program_level: entry.program_level,
+            is_task_failure: entry.logged.as_ref().is_some_and(Line::is_task_failure),
             level: entry.named_level(),
             last_turn: entry.last_turn,
             last_logged: entry.last_logged,

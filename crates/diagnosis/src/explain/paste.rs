@@ -453,7 +453,8 @@ impl Paste {
         static PATTERNS: LazyLock<Result<Patterns, regex::Error>> = LazyLock::new(Patterns::new);
         let patterns = PATTERNS.as_ref()?;
         // A secret may be named in one line, and repeated in another.
-        let whole = Vec::from_iter(text.lines.iter().map(|line| line.text.as_str())).join("\n");
+        let whole = Vec::from_iter(text.lines.iter().map(|line| line.text.as_str())).join("\n")
+            + &text.secrets;
         let masked = swarm_redaction::redact_output(&whole);
 
         let is_setting = |number| text.settings.iter().any(|range| range.contains(&number));

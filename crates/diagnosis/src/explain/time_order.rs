@@ -55,6 +55,15 @@ impl TimedLog {
             last = *line.at.get_or_insert(last);
         }
         timed.turns = log.lines.iter().map(|line| line.number).zip(0..).collect();
+        // The line of another program shares the turn of the one before it. A pasted error without a time has none.
+        let mut turn = 0;
+        for line in timed
+            .text
+            .iter()
+            .filter(|it| line_timestamp(&it.text, &reading).is_some())
+        {
+            turn = *timed.turns.entry(line.number).or_insert(turn);
+        }
         timed.lines = log.lines;
         timed
     }
@@ -86,8 +95,8 @@ impl TimedLog {
         }
     }
 
-    /// When a line was written, as a position in the log. A line of no engine shares that of the one above it.
+    /// When a line was written, as a position in the log. `None` if it is no part of the log.
     pub(super) fn turn_of(&self, number: u32) -> Option<usize> {
-        Some(*self.turns.range(..=number).next_back()?.1)
+        self.turns.get(&number).copied()
     }
 }

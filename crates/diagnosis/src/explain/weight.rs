@@ -14,7 +14,8 @@ pub(super) fn weigh(answers: &mut [ExplainedError], paste: &Paste) {
     let ready = lines.rfind(|(_, line)| line.is_engine_ready());
 
     for answer in answers {
-        let ready_afterwards = ready.filter(|(turn, _)| answer.last_turn < Some(*turn));
+        let ready_afterwards =
+            ready.filter(|(turn, _)| answer.last_turn.is_some_and(|last| last < *turn));
         if answer.is_of_start() {
             answer.over = ready_afterwards.map(|(_, line)| line.number);
         }
@@ -22,8 +23,10 @@ pub(super) fn weigh(answers: &mut [ExplainedError], paste: &Paste) {
             .end
             .zip(answer.last_logged)
             .is_some_and(|(end, logged)| end.duration_since(logged) > MAX_AGE);
-        // The checks have seen the engine's whole life, and it has carried on after the message.
-        let is_survived = ready.is_some() && answer.level.is_some_and(|level| level < Level::Fatal);
+        // The checks have seen the engine's whole life, and it has carried on after the message. A task has not.
+        let is_survived = ready.is_some()
+            && !answer.is_task_failure
+            && answer.level.is_some_and(|level| level < Level::Fatal);
         let is_passing_symptom = answer.is_vague && answer.is_below_error_level();
         // The engine logs such symptoms for each optional part that it cannot start, and for each election.
         let is_routine = is_passing_symptom

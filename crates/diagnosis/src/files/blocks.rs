@@ -2,9 +2,15 @@
 
 use super::kind::{FileKind, is_significant};
 use super::user_file::{MAX_SETTINGS_BYTES, Settings};
+use regex::Regex;
 use std::ops::RangeInclusive;
+use std::sync::LazyLock;
 
 const MAX_BLOCKS: usize = 32;
+/// So much further a closing fence may be indented.
+const MAX_FENCE_SHIFT: usize = 3;
+/// What follows a bare `#`, if that is a prompt.
+const ROOT_COMMANDS: [&str; 5] = ["cat ", "sudo ", "docker", "systemctl ", "journalctl "];
 const ADVICE: &str = "put the settings alone between two lines of ```, or into a file of their own";
 
 /// What a text holds beside its messages.
@@ -15,6 +21,12 @@ pub(super) struct Blocks {
     pub(super) parsed: Vec<RangeInclusive<u32>>,
     /// Why some settings were not judged, or may not be those of the real file.
     pub(super) unread: Vec<String>,
+}
+
+impl Blocks {
+    fn has_stack(&self) -> bool {
+        self.settings.iter().any(|it| it.kind == FileKind::Stack)
+    }
 }
 
 #[derive(Default)]
@@ -28,7 +40,8 @@ pub(super) struct Splitter {
 /// The lines between two borders.
 #[derive(Default)]
 struct Block {
-    lines: Option<RangeInclusive<u32>>,
+    /// The number of the first line that is not empty.
+    first: Option<u32>,
     /// It ends after the line that exceeds the limit for settings.
     text: String,
     /// The first line that only settings have.
@@ -37,13 +50,17 @@ struct Block {
 
 impl Splitter {
     pub(super) fn add(&mut self, number: u32, line: &str) {
+        // A file without a last line break has the next prompt in its last line.
+        if line.strip_prefix('}').is_some_and(is_prompt) {
+            self.add(number, "}");
+            return self.close();
+        }
         if self.is_border(line) {
             return self.close();
         }
         let block = &mut self.block;
-        let first = block.lines.as_ref().map_or(number, |lines| *lines.start());
-        if block.lines.is_some() || !line.trim().is_empty() {
-            block.lines = Some(first..=number);
+        if block.first.is_some() || !line.trim().is_empty() {
+            block.first.get_or_insert(number);
             if block.text.len() <= MAX_SETTINGS_BYTES {
                 block.text.extend([line, "\n"]);
             }
@@ -63,10 +80,16 @@ impl Splitter {
         let text = line.trim_start();
         let indent = line.len() - text.len();
         if !text.starts_with("```") && !text.starts_with("~~~") {
-            return indent == self.fence.unwrap_or(0) && is_prompt(text.trim_end());
+            // In a stack, such a line is a comment.
+            let is_of_root = !matches!(self.block.sign, Some((_, FileKind::Stack)))
+                && ROOT_COMMANDS.iter().any(|it| {
+                    text.strip_prefix("# ")
+                        .is_some_and(|rest| rest.starts_with(it))
+                });
+            return indent == self.fence.unwrap_or(0) && (is_of_root || is_prompt(text));
         }
         match self.fence {
-            Some(open) if indent <= open => self.fence = None,
+            Some(open) if indent <= open + MAX_FENCE_SHIFT => self.fence = None,
             None if indent == 0 || self.block.sign.is_none() => self.fence = Some(indent),
             _ => return false,
         }
@@ -74,8 +97,8 @@ impl Splitter {
     }
 
     fn close(&mut self) {
-        let Block { lines, text, sign } = std::mem::take(&mut self.block);
-        let Some(first) = lines.as_ref().map(|lines| *lines.start()) else {
+        let Block { first, text, sign } = std::mem::take(&mut self.block);
+        let Some(first) = first else {
             return;
         };
         let found = &mut self.found;
@@ -103,19 +126,32 @@ impl Splitter {
             (Some(_), _) if found.settings.len() == MAX_BLOCKS => {
                 format!("only its first {MAX_BLOCKS} blocks of settings are judged")
             }
+            (Some(FileKind::Stack), _)
+                if parsed.is_some() && found.has_stack() && !text.contains("image") =>
+            {
+                format!(
+                    "the stack from line {first} on overrides another; save both, and name them to preflight"
+                )
+            }
             (Some(kind), _) => {
+                let start = parsed.map(|_| &*text).or_else(|| kind.valid_start(&text));
+                let judged = start.unwrap_or(&text);
+                let last = first + judged.lines().count().saturating_sub(1) as u32;
                 found.settings.push(Settings {
                     kind,
-                    bytes: ("\n".repeat(first as usize - 1) + &text).into_bytes(),
-                    lines: lines.clone(),
+                    bytes: ("\n".repeat(first as usize - 1) + judged).into_bytes(),
+                    lines: Some(first..=last),
                 });
-                if parsed.is_some() {
-                    return found.parsed.extend(lines);
-                }
+                found.parsed.extend(start.map(|_| first..=last));
+
                 let noun = kind.noun();
-                format!(
-                    "the text from line {first} on is not only {noun}, or not a valid one; if it has other lines, {ADVICE}"
-                )
+                match start {
+                    _ if parsed.is_some() => return,
+                    Some(_) => format!("what follows line {last} is no part of {noun}; {ADVICE}"),
+                    None => format!(
+                        "the text from line {first} on is not valid as {noun}; if it has other lines too, {ADVICE}"
+                    ),
+                }
             }
         };
         if found.unread.len() < MAX_BLOCKS && !found.unread.contains(&reason) {
@@ -124,16 +160,12 @@ impl Splitter {
     }
 }
 
-/// `root@node1:~# cat daemon.json`, `[admin@node1 docker]$`, or `$ docker ps`.
+/// `root@node1:~# cat daemon.json`, `[admin@node1 docker]$`, `node1:~#`, `bash-5.1$`, `$ docker ps`, and those of other shells.
 fn is_prompt(line: &str) -> bool {
-    let first_word = line.split(' ').next().unwrap_or_default();
-    let has_user_and_host = first_word.contains('@')
-        && line.split_once(['$', '#']).is_some_and(|(before, after)| {
-            let words = before.split(' ').count();
-            !before.contains(['=', '"', '\''])
-                && (words == 1 || (words == 2 && before.ends_with(']')))
-                && (after.is_empty() || after.starts_with(' '))
-        });
-    let mut bare = ["$ ", "# cat /", "# sudo cat ", "PS C:"].into_iter();
-    has_user_and_host || line == "$" || bare.any(|start| line.starts_with(start))
+    static PROMPT: LazyLock<Result<Regex, regex::Error>> = LazyLock::new(|| {
+        Regex::new(
+            r"^(?:\([a-z0-9_.-]+\) )?(?:\[?[A-Za-z0-9_.-]+@[A-Za-z0-9_.-]+(?:[: ][^ =]*?)?\]? ?[$#%>]|[A-Za-z0-9_.-]+:[~/][^ ]*[$#](?: |$)|(?:ba|z)?sh-[0-9.]+[$#]|(?:[~/][^ ]* [$#]|\$)(?: |$)|PS [^ ]+>|[A-Z]:\\[^ ]*>|[➜❯])",
+        )
+    });
+    PROMPT.as_ref().is_ok_and(|prompt| prompt.is_match(line))
 }

@@ -57,14 +57,17 @@ impl Named {
     /// The kind of a file with this name and this text. `None` if it is no file of settings.
     pub(super) fn kind(&self, text: &str) -> Option<FileKind> {
         match self {
+            // Such names are in use for other files too, such as an inventory of Ansible.
+            Self::Settings(FileKind::Hosts) if !text.lines().any(is_hosts_entry) => None,
+            Self::Settings(FileKind::NifiProperties) if !has_nifi_property(text) => None,
             Self::Settings(kind) => Some(*kind),
             Self::Text => None,
             Self::Json => match serde_json::from_str::<Value>(text) {
                 Ok(value) if value["services"].is_object() => Some(FileKind::Stack),
                 Ok(_) => Self::Nothing.kind(text),
                 Err(_) if is_json_log(text) => None,
-                Err(_) if text.contains("\"services\"") => Some(FileKind::Stack),
-                Err(_) => Some(FileKind::DaemonJson),
+                Err(_) if has_key(text, |key| key == "services") => Some(FileKind::Stack),
+                Err(_) => has_key(text, is_daemon_option).then_some(FileKind::DaemonJson),
             },
             Self::Nothing if text.trim() == "{}" => Some(FileKind::DaemonJson),
             Self::Nothing => FileKind::parsed(text),
@@ -93,7 +96,9 @@ impl FileKind {
         } else if consists_of(&lines, is_property) && has_nifi_property(text) {
             Some(Self::NifiProperties)
         } else {
-            consists_of(&lines, is_hosts_entry).then_some(Self::Hosts)
+            (consists_of(&lines, |line| count_names(line).is_some())
+                && lines.iter().any(|it| is_hosts_entry(it)))
+            .then_some(Self::Hosts)
         }
     }
 
@@ -101,17 +106,13 @@ impl FileKind {
     pub(super) fn damaged(text: &str) -> Option<Self> {
         let first = text.lines().map(str::trim).find(|it| is_significant(it))?;
         let is_in_braces = first.starts_with('{') && !is_json_log(text);
-        let has_key = |is_key: fn(&str) -> bool| {
-            let parts = text.split(['\n', '{', ',']);
-            parts.filter_map(key_of).any(is_key)
-        };
 
         if (is_in_braces || key_of(first).is_some_and(is_top_key))
-            && has_key(|key| key == "services")
+            && has_key(text, |key| key == "services")
         {
             Some(Self::Stack)
         } else if is_in_braces
-            && has_key(is_daemon_option)
+            && has_key(text, is_daemon_option)
             && serde_json::from_str::<Value>(text).is_err()
         {
             Some(Self::DaemonJson)
@@ -120,18 +121,54 @@ impl FileKind {
         }
     }
 
-    /// The kind of settings that have such a line, and that no log has.
+    /// The start of a damaged text that its parser accepts, if only lines of another kind follow.
+    pub(super) fn valid_start(self, text: &str) -> Option<&str> {
+        let end = match self {
+            Self::DaemonJson => {
+                let mut values = serde_json::Deserializer::from_str(text).into_iter::<Value>();
+                values.next()?.ok()?;
+                values.byte_offset()
+            }
+            Self::Stack => {
+                let is_inside = |line: &&str| {
+                    line.starts_with(' ')
+                        || !is_significant(line.trim())
+                        || key_of(line).is_some_and(is_top_key)
+                };
+                text.split_inclusive('\n')
+                    .take_while(is_inside)
+                    .map(str::len)
+                    .sum()
+            }
+            Self::NifiProperties | Self::Hosts => return None,
+        };
+        let (start, rest) = text.split_at(end);
+        let goes_on = |line: &str| match self {
+            Self::Stack => line.starts_with([' ', '\t']) || key_of(line).is_some_and(is_top_key),
+            _ => line.trim_start().starts_with(['{', '}', ',', '"']),
+        };
+        let lines_to_test = if self == Self::Stack { usize::MAX } else { 1 };
+        let is_over = !rest.trim_start().lines().take(lines_to_test).any(goes_on);
+        (is_over && Self::parsed(start) == Some(self)).then_some(start)
+    }
+
+    /// The kind of settings that have such a line.
     pub(super) fn shown_by(line: &str) -> Option<Self> {
         let line = line.trim();
-        let is_option = line.starts_with('"')
-            && key_of(line).is_some_and(|key| key.contains('-') && is_daemon_option(key));
+        let has_option = || {
+            let keys = line
+                .split("\":")
+                .filter_map(|before| Some(before.rsplit_once('"')?.1));
+            keys.into_iter().any(is_daemon_option) && !is_json_log(line) && !has_time(line)
+        };
         if line == "services:" {
             Some(Self::Stack)
-        } else if is_option || (line.starts_with('{') && line.len() < 1 << 10 && are_options(line))
-        {
+        } else if is_nifi_property(line) {
+            Some(Self::NifiProperties)
+        } else if line.contains("\":") && has_option() {
             Some(Self::DaemonJson)
         } else {
-            is_nifi_property(line).then_some(Self::NifiProperties)
+            is_hosts_entry(line).then_some(Self::Hosts)
         }
     }
 
@@ -163,10 +200,20 @@ fn are_options(text: &str) -> bool {
     })
 }
 
-/// Whether its first line is a whole object of another kind.
+/// Whether its first line is a whole object that has more than options.
 fn is_json_log(text: &str) -> bool {
     let first = text.trim_start().lines().next().unwrap_or_default();
-    serde_json::from_str::<Map<_, _>>(first).is_ok() && !are_options(first)
+    serde_json::from_str::<Map<_, _>>(first).is_ok_and(|object| {
+        object
+            .iter()
+            .any(|(key, value)| !resembles_daemon_option(key, value))
+    })
+}
+
+fn has_key(text: &str, is_wanted: fn(&str) -> bool) -> bool {
+    text.split(['\n', '{', ','])
+        .filter_map(key_of)
+        .any(is_wanted)
 }
 
 /// The key of a line of YAML or JSON, without its quotes.
@@ -175,36 +222,45 @@ fn key_of(line: &str) -> Option<&str> {
     Some(key.trim().trim_matches(['"', '\'', '“', '”']))
 }
 
+/// Whether a line has a time of day, as those of a log do.
+fn has_time(line: &str) -> bool {
+    line.as_bytes()
+        .array_windows()
+        .any(|it| matches!(it, [b'0'..=b'9', b':', b'0'..=b'5', b'0'..=b'9', b':']))
+}
+
 /// `docker service logs nifi` also begins its lines with `nifi.`, so the key must have no space or `@`.
 fn is_property(line: &str) -> bool {
     let key = line.split_once(['=', ':']).map(|(key, _)| key.trim());
-    key.is_some_and(|key| key.contains('.') && !key.contains([' ', '@']))
+    key.is_some_and(|key| {
+        !key.contains([' ', '@']) && (key.starts_with("nifi.") || !has_time(line))
+    })
 }
 
 fn is_nifi_property(line: &str) -> bool {
-    line.starts_with("nifi.") && is_property(line)
+    line.starts_with("nifi.") && is_property(line) && !line.starts_with("nifi.properties")
 }
 
-pub(super) fn has_nifi_property(text: &str) -> bool {
+fn has_nifi_property(text: &str) -> bool {
     text.lines().map(str::trim).any(is_nifi_property)
 }
 
-/// An access log also begins its lines with an address, so all other words must be names.
 fn is_hosts_entry(line: &str) -> bool {
-    let is_name = |word: &&str| {
+    count_names(line).is_some_and(|count| count > 0)
+}
+
+/// The names after the address in a line of hosts. An access log also begins its lines with an address, but has other words.
+fn count_names(line: &str) -> Option<usize> {
+    let is_name = |word: &str| {
         word.chars()
-            .all(|letter| letter.is_alphanumeric() || "-_.".contains(letter))
+            .all(|it| it.is_alphanumeric() || "-_.".contains(it))
     };
-    let words: Vec<&str> = line
-        .split('#')
-        .next()
-        .unwrap_or_default()
+    let mut words = line
         .split_whitespace()
-        .collect();
-    match &words[..] {
-        [address, names @ ..] => {
-            address.parse::<IpAddr>().is_ok() && !names.is_empty() && names.iter().all(is_name)
-        }
-        [] => false,
-    }
+        .take_while(|it| !it.starts_with('#'));
+    // An address of IPv6 may name its interface after a percent sign.
+    words.next()?.split('%').next()?.parse::<IpAddr>().ok()?;
+    words.try_fold(0, |count, word| {
+        is_name(word.split('#').next()?).then_some(count + 1)
+    })
 }

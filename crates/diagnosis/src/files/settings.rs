@@ -10,9 +10,15 @@ use swarm_facts::artifact::DaemonJson;
 use swarm_facts::encoding::{decode, unix_lines};
 use swarm_facts::engine::EngineAction;
 use swarm_facts::{FactGroup, Source, Sourced, Text, Timestamp};
-use swarm_model::Check;
+use swarm_model::{Check, Step};
 
-pub fn examine_daemon_json(path: &str, content: &[u8], policy: &Policy) -> Diagnosis {
+/// Unless the content `is_file`, no command can name it.
+pub fn examine_daemon_json(
+    path: &str,
+    content: &[u8],
+    is_file: bool,
+    policy: &Policy,
+) -> Diagnosis {
     let bundle = bundle_with::<DaemonJson>(path, content.to_vec(), Timestamp::now());
     let checks = swarm_checks::engine::OF_DAEMON_JSON
         .iter()
@@ -38,6 +44,9 @@ pub fn examine_daemon_json(path: &str, content: &[u8], policy: &Policy) -> Diagn
         remedy
             .steps
             .retain(|step| !(step.is_automatic() && step.change.is_engine(EngineAction::Start)));
+        if !is_file {
+            remedy.steps = remedy.steps.drain(..).map(Step::without_commands).collect();
+        }
         remedy.losses.clear();
         remedy.impact = "Nothing changes until dockerd reads the file.".into();
         // Recompute the stored risk from the steps that are left.

@@ -1,7 +1,7 @@
 //! Reads a file of the user. A file of settings is taken whole, and any other is a text that may hold blocks of them.
 
 use super::blocks::Splitter;
-use super::kind::{FileKind, Named, has_nifi_property};
+use super::kind::{FileKind, Named};
 use crate::explain::LogText;
 use std::io::{self, Read};
 use std::ops::{Range, RangeInclusive};
@@ -14,12 +14,12 @@ pub(super) const MAX_SETTINGS_BYTES: usize = 1 << 20;
 const SAVE_AS_UTF8: &str = "has zero bytes, so it is no text in UTF-8, or in UTF-16 with a byte order mark; save it as UTF-8";
 
 /// A file of the user, or standard input.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct UserFile {
     /// How messages and reports call it.
     pub name: String,
     pub settings: Vec<Settings>,
-    /// `None` for a file of settings.
+    /// `None` if all lines are settings.
     pub text: Option<LogText>,
 }
 
@@ -87,18 +87,27 @@ impl UserFile {
             FileKind::Hosts | FileKind::NifiProperties if text.contains('\0') => {
                 refuse(SAVE_AS_UTF8)
             }
-            FileKind::NifiProperties if !has_nifi_property(&text) => {
-                refuse("has no property of NiFi")
-            }
-            _ => Ok(Self {
-                name,
-                settings: vec![Settings {
+            _ => {
+                // The programs of these two kinds ignore a line that is no entry, and it may be an error that was pasted.
+                let has_other_lines = matches!(kind, FileKind::Hosts | FileKind::NifiProperties)
+                    && FileKind::parsed(&text).is_none();
+                let text = match otherwise {
+                    Otherwise::Text(errors) if has_other_lines => {
+                        Some(LogText::read(&start[..], errors, |_, _| ()).map_err(unreadable)?)
+                    }
+                    _ => None,
+                };
+                let settings = vec![Settings {
                     kind,
                     bytes: start,
                     lines: None,
-                }],
-                text: None,
-            }),
+                }];
+                Ok(Self {
+                    name,
+                    settings,
+                    text,
+                })
+            }
         }
     }
 

@@ -99,7 +99,7 @@ fn takes_out_the_keys_of_encrypted_overlays() {
 fn takes_out_private_keys() {
     redacts(
         "a\n-----BEGIN EC PRIVATE KEY-----\nkek-version: 1\n\nMHc+/=\n-----END EC PRIVATE KEY-----\nb",
-        "a\n-----BEGIN EC PRIVATE KEY-----***-----END EC PRIVATE KEY-----\nb",
+        "a\n-----BEGIN EC PRIVATE KEY-----***\n\n\n\n-----END EC PRIVATE KEY-----\nb",
     );
     redacts(
         r#"{"k":"-----BEGIN PRIVATE KEY-----\nMHc\n-----END PRIVATE KEY-----\n"}"#,
@@ -111,11 +111,11 @@ fn takes_out_private_keys() {
     );
     redacts(
         "-----BEGIN PRIVATE KEY-----\nMHc\nMHd\nAug  2 10:11:12 h x: y",
-        "-----BEGIN PRIVATE KEY-----***Aug  2 10:11:12 h x: y",
+        "-----BEGIN PRIVATE KEY-----***\n\n\nAug  2 10:11:12 h x: y",
     );
     redacts(
         "KEY=-----BEGIN PRIVATE KEY-----\nMHc\n-----END PRIVATE KEY-----\nb",
-        "KEY=-----BEGIN PRIVATE KEY-----***-----END PRIVATE KEY-----\nb",
+        "KEY=-----BEGIN PRIVATE KEY-----***\n\n-----END PRIVATE KEY-----\nb",
     );
     leaves("-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----");
 }

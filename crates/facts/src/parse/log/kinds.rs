@@ -6,6 +6,7 @@
 //! A line's kind is found in one of two ways. The slow path finds the varying words and hashes the rest. Once a kind repeats, it
 //! also gets a [`Shape`], which is a byte mask that recognises further lines of the same length without looking for words.
 
+use super::syslog::Outer;
 use foldhash::HashMap;
 use foldhash::fast::FixedState;
 use memchr::memmem;
@@ -107,8 +108,20 @@ impl Kinds {
     }
 }
 
-/// A number that is the same for all lines of one kind.
-pub fn kind_of(line: &[u8]) -> u64 {
+/// A number that is the same for the lines of one kind from one host. A name such as `swarm-worker-01` looks like an identifier.
+pub fn kind_on_host(line: &str) -> u64 {
+    let host = Outer::parse(line).and_then(|outer| outer.host);
+    let of_record = || {
+        line.split_once("\"_HOSTNAME\":")?
+            .1
+            .split([',', '}'])
+            .next()
+    };
+    let host = host.or_else(|| line.starts_with('{').then(of_record)?);
+    FixedState::default().hash_one((kind_of(line.as_bytes()), host))
+}
+
+fn kind_of(line: &[u8]) -> u64 {
     let mut hasher = FixedState::default().build_hasher();
     let mut hashed_until = 0;
     for_each_varying_part(line, |range| {

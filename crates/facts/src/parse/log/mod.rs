@@ -19,7 +19,7 @@ mod syslog;
 
 pub use escape::without_colours;
 pub use fold::{Folder, fold};
-pub use kinds::kind_of;
+pub use kinds::kind_on_host;
 pub use merge::merge;
 pub use reader::{Reading, read};
 pub use relevance::without_echoes;

@@ -25,6 +25,8 @@ enum Shape {
     Count,
     /// A number.
     Number,
+    /// A number that is not negative.
+    Amount,
     /// A text or a number.
     TextOrNumber,
     /// `true` or `false`.
@@ -177,13 +179,13 @@ const FILE_REFERENCE: &[Key] = &[
     ("target", 0, Text),
     ("uid", 0, Text),
     ("gid", 0, Text),
-    ("mode", 0, Number),
+    ("mode", 0, Amount),
 ];
 
 const HEALTHCHECK: &[Key] = &[
     ("disable", 0, Bool),
     ("interval", 0, Duration),
-    ("retries", 0, Number),
+    ("retries", 0, Amount),
     ("start_interval", 12, Duration),
     ("start_period", 4, Duration),
     ("test", 0, TextOrList),
@@ -409,9 +411,8 @@ fn check(field: &Field<'_>, shape: &Shape, out: &mut Validation) {
     let is_map = value.is_map();
 
     match shape {
-        Text | Duration | Size | OneOf(_) | Integer | Count | Number | TextOrNumber | Bool => {
-            check_scalar(field, shape, out)
-        }
+        Text | Duration | Size | OneOf(_) | Integer | Count | Number | Amount | TextOrNumber
+        | Bool => check_scalar(field, shape, out),
 
         // Modifiers of another shape.
         Nullable(_) if value.is_null() => {}
@@ -613,7 +614,7 @@ fn find_scalar_problem(value: &Yaml, shape: &Shape) -> Option<String> {
         OneOf(texts) if is_text && !texts.contains(&text.as_str()) => {
             return Some(format!("is {text:?}, but must be {}", texts.join(" or ")));
         }
-        Count
+        Count | Amount
             if is_number(text)
                 && text.starts_with('-')
                 && text.contains(|char| ('1'..='9').contains(&char)) =>
@@ -626,7 +627,7 @@ fn find_scalar_problem(value: &Yaml, shape: &Shape) -> Option<String> {
                 || (is_from_variable && text.parse::<i64>().is_ok())
                 || is_redacted(text)
         }
-        Number => {
+        Number | Amount => {
             is_plain_number
                 || (is_from_variable && text.parse::<f64>().is_ok())
                 || is_redacted(text)
@@ -664,7 +665,7 @@ fn as_legacy_boolean(value: &Yaml) -> Option<Yaml> {
 fn describe_shape(shape: &Shape) -> (&'static str, &'static str) {
     match shape {
         Integer | Count => ("a whole number without quotes", ""),
-        Number => ("a number", ""),
+        Number | Amount => ("a number", ""),
         TextOrNumber => ("a string, a number or empty", "; put it in quotes"),
         Bool => ("true or false without quotes", ""),
         _ => ("a string", "; put it in quotes"),
