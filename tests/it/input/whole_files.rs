@@ -315,3 +315,40 @@ fn hosts_with_long_names_stay_apart() {
     );
     expect_of("a.log", log, 1, "swarm-worker-09");
 }
+
+#[test]
+fn a_fenced_block_is_what_all_of_it_says() {
+    let fenced = |block: &str| format!("```\n{STACK}```\n```\n{block}```\n");
+    let with_comment =
+        format!("networks:\n  a:\n    drivr: overlay\n# docker stack deploy\n{STACK}");
+    expect_of("paste.md", fenced(&with_comment), 1, "drivr");
+    for block in [
+        "{\"name\": \"shop\", \"debug\": true, \"port\": 80}\n",
+        "http:\n  services:\n    shop: {}\n",
+        "# /etc/docker/daemon.json\n{\"debug\": true}\n",
+    ] {
+        expect_of("paste.md", fenced(block), 0, "No fault found");
+    }
+    let error = "nifi.web.http.port=8080\njava.lang.OutOfMemoryError: Java heap space\n";
+    expect_of("nifi.properties", error, 1, "OutOfMemoryError");
+}
+
+#[test]
+fn last_words_without_a_time_are_not_ended_by_a_log_beside_them() {
+    let line = |second: u8, message: &str| {
+        format!(
+            "Apr  2 09:30:0{second} a dockerd[7]: time=\"2026-04-02T09:30:0{second}Z\" level=info msg=\"{message}\"\n"
+        )
+    };
+    let (start, ready) = (
+        line(1, "Starting up"),
+        line(2, "API listen on /run/docker.sock"),
+    );
+    let words = "failed to start daemon: mkdir /var/lib/docker/tmp: read-only file system\n";
+    for text in [
+        format!("{ready}{start}$ sudo dockerd\n{words}"),
+        format!("{words}\n{start}{ready}"),
+    ] {
+        expect_of("paste.txt", text, 1, "read-only");
+    }
+}

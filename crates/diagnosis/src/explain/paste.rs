@@ -649,7 +649,9 @@ fn is_unfinished_engine_line(line: &str) -> bool {
     // A pager or an editor marks a line that it has cut off, and the rest of that line never follows.
     let is_cut = line.ends_with(['>', '$', '…']) || line.ends_with("...");
     let quotes = line.matches('"').count() - line.matches("\\\"").count();
-    is_engine_line && !is_cut && (quotes % 2 == 1 || !line.contains("msg="))
+    let after_level = line.rsplit_once("level=").map_or("", |(_, rest)| rest);
+    let lacks_message = !line.contains("msg=") && !after_level.contains('=');
+    is_engine_line && !is_cut && (quotes % 2 == 1 || lacks_message)
 }
 
 fn starts_new_message(line: &str, patterns: &Patterns) -> bool {

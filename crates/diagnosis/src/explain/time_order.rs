@@ -31,16 +31,17 @@ impl TimedLog {
             offset_seconds: 0,
             since: None,
         };
-        let times = Vec::from_iter(
-            text.iter()
-                .filter_map(|it| line_timestamp(&it.text, &reading)),
+        let dated = text.iter().enumerate();
+        let dated = Vec::from_iter(
+            dated.filter_map(|(at, it)| Some((at, line_timestamp(&it.text, &reading)?))),
         );
-        let steps_forward: i64 = times
+        let steps_forward: i64 = dated
             .windows(2)
-            .map(|pair| pair[1].cmp(&pair[0]) as i64)
+            .map(|pair| pair[1].1.cmp(&pair[0].1) as i64)
             .sum();
-        if steps_forward < 0 {
-            text.reverse();
+        // What was pasted below the log stays there.
+        if let Some((last, _)) = dated.last().filter(|_| steps_forward < 0) {
+            text[..=*last].reverse();
         }
 
         let mut timed = Self {
@@ -64,8 +65,25 @@ impl TimedLog {
         {
             turn = *timed.turns.entry(line.number).or_insert(turn);
         }
+        timed.forget_turns_apart(&reading);
         timed.lines = log.lines;
         timed
+    }
+
+    /// Last words of dockerd that were pasted apart from the log, and above it, are not known to be older.
+    fn forget_turns_apart(&mut self, reading: &Reading) {
+        let has_time = |line: &KeptLine| line_timestamp(&line.text, reading).is_some();
+        let first_dated = self.text.iter().position(has_time).unwrap_or(0);
+        let is_apart = |pair: &[KeptLine]| {
+            pair[0].text.is_empty() || pair[0].number.abs_diff(pair[1].number) > 1
+        };
+        let border = self
+            .text
+            .get(..=first_dated)
+            .and_then(|it| it.windows(2).rposition(is_apart));
+        for line in border.map_or(&[][..], |at| &self.text[..=at]) {
+            self.turns.remove(&line.number);
+        }
     }
 
     /// The text, with an empty line in place of each whose number is not wanted.

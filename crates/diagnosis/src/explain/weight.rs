@@ -26,7 +26,9 @@ pub(super) fn weigh(answers: &mut [ExplainedError], paste: &Paste) {
         // The checks have seen the engine's whole life, and it has carried on after the message. A task has not.
         let is_survived = ready.is_some()
             && !answer.is_task_failure
-            && answer.level.is_some_and(|level| level < Level::Fatal);
+            && answer.last_turn.is_some()
+            && answer.level.is_none_or(|level| level < Level::Fatal)
+            && !answer.is_of_start();
         let is_passing_symptom = answer.is_vague && answer.is_below_error_level();
         // The engine logs such symptoms for each optional part that it cannot start, and for each election.
         let is_routine = is_passing_symptom

@@ -1,10 +1,11 @@
 //! Finds the settings in a text. The text is split in one pass, at the fences of Markdown and the prompts of a shell.
 
-use super::kind::{FileKind, is_significant};
+use super::kind::{FileKind, begins_stack, is_significant};
 use super::user_file::{MAX_SETTINGS_BYTES, Settings};
 use regex::Regex;
 use std::ops::RangeInclusive;
 use std::sync::LazyLock;
+use swarm_facts::parse::log::without_colours;
 
 const MAX_BLOCKS: usize = 32;
 /// So much further a closing fence may be indented.
@@ -35,6 +36,7 @@ pub(super) struct Splitter {
     block: Block,
     /// The indentation of the fence that is open.
     fence: Option<usize>,
+    has_border: bool,
 }
 
 /// The lines between two borders.
@@ -44,6 +46,8 @@ struct Block {
     first: Option<u32>,
     /// It ends after the line that exceeds the limit for settings.
     text: String,
+    /// Whether it begins as a stack does, once it has more than comments.
+    is_yaml: Option<bool>,
     /// The first line that only settings have.
     sign: Option<(u32, FileKind)>,
 }
@@ -51,11 +55,15 @@ struct Block {
 impl Splitter {
     pub(super) fn add(&mut self, number: u32, line: &str) {
         // A file without a last line break has the next prompt in its last line.
-        if line.strip_prefix('}').is_some_and(is_prompt) {
-            self.add(number, "}");
+        if let Some((before, prompt)) = line.rsplit_once('}')
+            && is_prompt(prompt)
+        {
+            self.add(number, &format!("{before}}}"));
+            self.has_border = true;
             return self.close();
         }
         if self.is_border(line) {
+            self.has_border = true;
             return self.close();
         }
         let block = &mut self.block;
@@ -65,6 +73,9 @@ impl Splitter {
                 block.text.extend([line, "\n"]);
             }
         }
+        if block.is_yaml.is_none() && is_significant(line.trim()) {
+            block.is_yaml = Some(begins_stack(line));
+        }
         if block.sign.is_none() {
             block.sign = FileKind::shown_by(line).map(|kind| (number, kind));
         }
@@ -72,6 +83,14 @@ impl Splitter {
 
     pub(super) fn finish(mut self) -> Blocks {
         self.close();
+        // Damaged settings that fill the text are the file itself.
+        if let ([settings], [], false) = (
+            &mut self.found.settings[..],
+            &self.found.parsed[..],
+            self.has_border,
+        ) {
+            settings.lines = None;
+        }
         self.found
     }
 
@@ -80,12 +99,14 @@ impl Splitter {
         let text = line.trim_start();
         let indent = line.len() - text.len();
         if !text.starts_with("```") && !text.starts_with("~~~") {
-            // In a stack, such a line is a comment.
-            let is_of_root = !matches!(self.block.sign, Some((_, FileKind::Stack)))
-                && ROOT_COMMANDS.iter().any(|it| {
-                    text.strip_prefix("# ")
-                        .is_some_and(|rest| rest.starts_with(it))
-                });
+            // In a stack, such lines are comments. In a fence, a path alone is a caption.
+            let is_first_in_fence = self.fence.is_some() && self.block.first.is_none();
+            let after_sign = text.strip_prefix("# ").or_else(|| text.strip_prefix("// "));
+            let is_of_root = after_sign.is_some_and(|rest| {
+                ROOT_COMMANDS.iter().any(|it| rest.starts_with(it))
+                    || (is_first_in_fence && rest.ends_with(".json"))
+            });
+            let is_of_root = is_of_root && self.block.is_yaml != Some(true);
             return indent == self.fence.unwrap_or(0) && (is_of_root || is_prompt(text));
         }
         match self.fence {
@@ -97,7 +118,9 @@ impl Splitter {
     }
 
     fn close(&mut self) {
-        let Block { first, text, sign } = std::mem::take(&mut self.block);
+        let Block {
+            first, text, sign, ..
+        } = std::mem::take(&mut self.block);
         let Some(first) = first else {
             return;
         };
@@ -107,6 +130,7 @@ impl Splitter {
 
         let reason = match (parsed.or_else(|| FileKind::damaged(&text)), sign) {
             (None, None) => return,
+            (None, Some((_, kind))) if kind.is_look_alike(&text) => return,
             (None, Some((number, kind))) => {
                 let skipped = text
                     .lines()
@@ -164,8 +188,10 @@ impl Splitter {
 fn is_prompt(line: &str) -> bool {
     static PROMPT: LazyLock<Result<Regex, regex::Error>> = LazyLock::new(|| {
         Regex::new(
-            r"^(?:\([a-z0-9_.-]+\) )?(?:\[?[A-Za-z0-9_.-]+@[A-Za-z0-9_.-]+(?:[: ][^ =]*?)?\]? ?[$#%>]|[A-Za-z0-9_.-]+:[~/][^ ]*[$#](?: |$)|(?:ba|z)?sh-[0-9.]+[$#]|(?:[~/][^ ]* [$#]|\$)(?: |$)|PS [^ ]+>|[A-Z]:\\[^ ]*>|[➜❯])",
+            r"^(?:\([a-z0-9_.-]+\) )?(?:\[?[A-Za-z0-9_.-]+@[A-Za-z0-9_.-]+(?:[: ][^ =]*?)?\]? ?[$#%>]|[A-Za-z0-9_.-]+:[~/][^ ]*[$#](?: |$)|(?:ba|z)?sh-[0-9.]+[$#]|(?:[~/][^ ]* [$#]|\$)(?: |$)|PS (?:[A-Z]:|/)[^>]*>|[A-Za-z0-9_.-]+:[^ ]+ [a-z0-9_.-]+\$ |[^ ]+@[^ ]+ MINGW|[A-Z]:\\[^ ]*>|[➜❯])",
         )
     });
-    PROMPT.as_ref().is_ok_and(|prompt| prompt.is_match(line))
+    PROMPT
+        .as_ref()
+        .is_ok_and(|prompt| prompt.is_match(&without_colours(line)))
 }

@@ -7,8 +7,8 @@ use swarm_checks::engine::{is_daemon_option, resembles_daemon_option};
 use swarm_facts::app::logical_lines;
 use swarm_facts::parse::{is_stack, is_top_key};
 
-/// The keys under which a line of JSON in a log has its message.
-const MESSAGE_KEYS: [&str; 5] = ["msg", "message", "MESSAGE", "log", "level"];
+/// The keys under which a line of JSON in a log has its message, and that of the docker command's own file.
+const FOREIGN_KEYS: [&str; 6] = ["msg", "message", "MESSAGE", "log", "level", "auths"];
 
 /// The kinds of configuration that can be examined without an engine. Any other file may be a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,9 +107,7 @@ impl FileKind {
         let first = text.lines().map(str::trim).find(|it| is_significant(it))?;
         let is_in_braces = first.starts_with('{') && !is_json_log(text);
 
-        if (is_in_braces || key_of(first).is_some_and(is_top_key))
-            && has_key(text, |key| key == "services")
-        {
+        if (is_in_braces || begins_stack(first)) && has_key(text, |key| key == "services") {
             Some(Self::Stack)
         } else if is_in_braces
             && has_key(text, is_daemon_option)
@@ -131,9 +129,7 @@ impl FileKind {
             }
             Self::Stack => {
                 let is_inside = |line: &&str| {
-                    line.starts_with(' ')
-                        || !is_significant(line.trim())
-                        || key_of(line).is_some_and(is_top_key)
+                    line.starts_with(' ') || !is_significant(line.trim()) || begins_stack(line)
                 };
                 text.split_inclusive('\n')
                     .take_while(is_inside)
@@ -144,7 +140,7 @@ impl FileKind {
         };
         let (start, rest) = text.split_at(end);
         let goes_on = |line: &str| match self {
-            Self::Stack => line.starts_with([' ', '\t']) || key_of(line).is_some_and(is_top_key),
+            Self::Stack => line.starts_with([' ', '\t']) || begins_stack(line),
             _ => line.trim_start().starts_with(['{', '}', ',', '"']),
         };
         let lines_to_test = if self == Self::Stack { usize::MAX } else { 1 };
@@ -154,21 +150,35 @@ impl FileKind {
 
     /// The kind of settings that have such a line.
     pub(super) fn shown_by(line: &str) -> Option<Self> {
-        let line = line.trim();
-        let has_option = || {
-            let keys = line
-                .split("\":")
-                .filter_map(|before| Some(before.rsplit_once('"')?.1));
-            keys.into_iter().any(is_daemon_option) && !is_json_log(line) && !has_time(line)
-        };
-        if line == "services:" {
+        // Markdown quotes with `>`.
+        let line = line.trim_start_matches(['>', ' ', '\t']).trim_end();
+        let has_option =
+            || !has_time(line) && has_key(line, is_daemon_option) && !is_json_log(line);
+        let after_services = line.strip_prefix("services:").map(str::trim_start);
+        if after_services.is_some_and(|rest| rest.is_empty() || rest.starts_with('#')) {
             Some(Self::Stack)
         } else if is_nifi_property(line) {
             Some(Self::NifiProperties)
-        } else if line.contains("\":") && has_option() {
+        } else if (line.starts_with(['"', '“']) || line.contains('{')) && has_option() {
             Some(Self::DaemonJson)
         } else {
             is_hosts_entry(line).then_some(Self::Hosts)
+        }
+    }
+
+    /// Whether a text with such a line is a whole document of another program, such as Traefik's routes.
+    pub(super) fn is_look_alike(self, text: &str) -> bool {
+        match self {
+            Self::DaemonJson => serde_json::from_str::<Value>(text).is_ok(),
+            Self::Stack => {
+                let first = text.lines().find(|it| is_significant(it.trim()));
+                let is_section = |line: &str| {
+                    line.strip_suffix(':')
+                        .is_some_and(|key| key.bytes().all(|it| it.is_ascii_lowercase()))
+                };
+                first.is_some_and(is_section) && !text.contains("image")
+            }
+            Self::NifiProperties | Self::Hosts => false,
         }
     }
 
@@ -190,24 +200,33 @@ pub(super) fn is_significant(line: &str) -> bool {
         && line != "---"
 }
 
-/// Whether the text is one JSON object with an option of dockerd, and no line of a log.
+/// Whether the text is one JSON object with options of dockerd. Other programs have `debug` too, but no `live-restore`.
 fn are_options(text: &str) -> bool {
     serde_json::from_str::<Map<_, _>>(text).is_ok_and(|object| {
-        !MESSAGE_KEYS.iter().any(|key| object.contains_key(*key))
-            && object
-                .iter()
-                .any(|(key, value)| resembles_daemon_option(key, value))
+        let (known, other): (Vec<_>, Vec<_>) = object
+            .iter()
+            .partition(|(key, value)| resembles_daemon_option(key, value));
+        let has_own_option = known.iter().any(|(key, _)| key.contains('-'));
+        !FOREIGN_KEYS.iter().any(|key| object.contains_key(*key))
+            && (has_own_option || (!known.is_empty() && other.len() <= 1))
     })
 }
 
-/// Whether its first line is a whole object that has more than options.
+/// Whether one of its first lines is a whole object that has more than options. The very first may be cut, or a banner.
 fn is_json_log(text: &str) -> bool {
-    let first = text.trim_start().lines().next().unwrap_or_default();
-    serde_json::from_str::<Map<_, _>>(first).is_ok_and(|object| {
+    let lines = text.trim_start().lines().take(3);
+    let mut objects = lines
+        .filter(|line| line.starts_with('{'))
+        .flat_map(serde_json::from_str::<Map<_, _>>);
+    objects.any(|object| {
         object
             .iter()
             .any(|(key, value)| !resembles_daemon_option(key, value))
     })
+}
+
+pub(super) fn begins_stack(line: &str) -> bool {
+    key_of(line).is_some_and(is_top_key)
 }
 
 fn has_key(text: &str, is_wanted: fn(&str) -> bool) -> bool {
@@ -229,11 +248,19 @@ fn has_time(line: &str) -> bool {
         .any(|it| matches!(it, [b'0'..=b'9', b':', b'0'..=b'5', b'0'..=b'9', b':']))
 }
 
-/// `docker service logs nifi` also begins its lines with `nifi.`, so the key must have no space or `@`.
+/// `docker service logs nifi` also begins its lines with `nifi.`, and an error may begin with `Error:`.
 fn is_property(line: &str) -> bool {
-    let key = line.split_once(['=', ':']).map(|(key, _)| key.trim());
-    key.is_some_and(|key| {
-        !key.contains([' ', '@']) && (key.starts_with("nifi.") || !has_time(line))
+    let is_of_nifi = line.starts_with("nifi.");
+    let entry = if is_of_nifi {
+        line.split_once(['=', ':']).or_else(|| {
+            line.split_once(' ')
+                .filter(|(_, value)| !value.trim().contains(' '))
+        })
+    } else {
+        line.split_once('=')
+    };
+    entry.is_some_and(|(key, _)| {
+        !key.trim().contains([' ', '@', ':']) && (is_of_nifi || !has_time(line))
     })
 }
 
@@ -252,8 +279,10 @@ fn is_hosts_entry(line: &str) -> bool {
 /// The names after the address in a line of hosts. An access log also begins its lines with an address, but has other words.
 fn count_names(line: &str) -> Option<usize> {
     let is_name = |word: &str| {
-        word.chars()
-            .all(|it| it.is_alphanumeric() || "-_.".contains(it))
+        word.contains(char::is_alphabetic)
+            && word
+                .chars()
+                .all(|it| it.is_alphanumeric() || "-_.".contains(it))
     };
     let mut words = line
         .split_whitespace()

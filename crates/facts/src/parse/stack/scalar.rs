@@ -8,7 +8,7 @@ pub(super) fn is_bool(text: &str) -> bool {
 pub(super) fn whole_number(text: &str) -> Option<i128> {
     integer(text).or_else(|| {
         let number = text.parse::<f64>().ok().filter(|_| is_number(text))?;
-        (number.fract() == 0.0 && number.abs() < u64::MAX as f64).then_some(number as i128)
+        (number.fract() == 0.0).then_some(number as i128)
     })
 }
 
