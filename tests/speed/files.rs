@@ -45,8 +45,10 @@ fn of_application(dice: &mut Mutator) -> String {
 fn logs() {
     let folder = tempfile::tempdir().unwrap();
     let dice = &mut Mutator::new(swarm_harness::sweep::seed());
-    let kinds: [(&str, fn(&mut Mutator) -> String); 2] =
-        [("a node", of_node), ("an application", of_application)];
+    let kinds = [
+        ("a node", of_node as fn(&mut Mutator) -> String),
+        ("an application", of_application),
+    ];
     for (kind, line) in kinds {
         // Only a run that has kept the first line names the error.
         let mut log = format!("time=\"2026-04-02T09:30:01Z\" {ERROR}\n");

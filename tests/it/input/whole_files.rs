@@ -322,7 +322,11 @@ fn a_fenced_block_is_what_all_of_it_says() {
     let with_comment =
         format!("networks:\n  a:\n    drivr: overlay\n# docker stack deploy\n{STACK}");
     expect_of("paste.md", fenced(&with_comment), 1, "drivr");
+    let with_brace = format!("{STACK}    volumes:\n      - ${{PWD}}/a:/a # site\n    replica: 2\n");
+    expect_of("paste.md", fenced(&with_brace), 1, "replica");
     for block in [
+        "name: Tests\njobs:\n  test:\n    services:\n      db:\n        image: db:1\n",
+        "nifi.web.http.port=8080\n# docker publishes it\nnifi.web.http.host=0.0.0.0\n",
         "{\"name\": \"shop\", \"debug\": true, \"port\": 80}\n",
         "http:\n  services:\n    shop: {}\n",
         "# /etc/docker/daemon.json\n{\"debug\": true}\n",

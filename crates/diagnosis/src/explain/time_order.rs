@@ -49,7 +49,13 @@ impl TimedLog {
             lines: Vec::new(),
             turns: BTreeMap::new(),
         };
-        let mut log = merge(vec![read(ORIGIN, &timed.text_with(|_| true), &reading)]);
+        let mut log = read(ORIGIN, &timed.text_with(|_| true), &reading);
+        // A host without a hardware clock begins each boot in the past, and the journal has its boots in order.
+        let is_boot =
+            |it: &KeptLine| it.text.starts_with("-- Reboot") || it.text.starts_with("-- Boot ");
+        if !timed.text.iter().any(is_boot) {
+            log = merge(vec![log]);
+        }
         timed.restore_numbers(&mut log);
         let mut last = log.lines.iter().find_map(|line| line.at).unwrap_or(UNDATED);
         for line in &mut log.lines {

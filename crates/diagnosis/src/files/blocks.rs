@@ -46,8 +46,8 @@ struct Block {
     first: Option<u32>,
     /// It ends after the line that exceeds the limit for settings.
     text: String,
-    /// Whether it begins as a stack does, once it has more than comments.
-    is_yaml: Option<bool>,
+    /// Whether it begins as settings do in which `#` starts a comment. `None` until it has more than those.
+    has_comments: Option<bool>,
     /// The first line that only settings have.
     sign: Option<(u32, FileKind)>,
 }
@@ -56,6 +56,7 @@ impl Splitter {
     pub(super) fn add(&mut self, number: u32, line: &str) {
         // A file without a last line break has the next prompt in its last line.
         if let Some((before, prompt)) = line.rsplit_once('}')
+            && line.starts_with(['{', '}'])
             && is_prompt(prompt)
         {
             self.add(number, &format!("{before}}}"));
@@ -73,8 +74,12 @@ impl Splitter {
                 block.text.extend([line, "\n"]);
             }
         }
-        if block.is_yaml.is_none() && is_significant(line.trim()) {
-            block.is_yaml = Some(begins_stack(line));
+        if block.has_comments.is_none() && is_significant(line.trim()) {
+            let is_entry = matches!(
+                FileKind::shown_by(line),
+                Some(FileKind::Hosts | FileKind::NifiProperties)
+            );
+            block.has_comments = Some(is_entry || begins_stack(line));
         }
         if block.sign.is_none() {
             block.sign = FileKind::shown_by(line).map(|kind| (number, kind));
@@ -98,15 +103,17 @@ impl Splitter {
     fn is_border(&mut self, line: &str) -> bool {
         let text = line.trim_start();
         let indent = line.len() - text.len();
-        if !text.starts_with("```") && !text.starts_with("~~~") {
-            // In a stack, such lines are comments. In a fence, a path alone is a caption.
+        let is_fence = text.starts_with("~~~")
+            || (text.starts_with("```") && !text.trim_start_matches('`').contains('`'));
+        if !is_fence {
+            // In most settings, such lines are comments. In a fence, a path alone is a caption.
             let is_first_in_fence = self.fence.is_some() && self.block.first.is_none();
             let after_sign = text.strip_prefix("# ").or_else(|| text.strip_prefix("// "));
             let is_of_root = after_sign.is_some_and(|rest| {
                 ROOT_COMMANDS.iter().any(|it| rest.starts_with(it))
                     || (is_first_in_fence && rest.ends_with(".json"))
             });
-            let is_of_root = is_of_root && self.block.is_yaml != Some(true);
+            let is_of_root = is_of_root && self.block.has_comments != Some(true);
             return indent == self.fence.unwrap_or(0) && (is_of_root || is_prompt(text));
         }
         match self.fence {
@@ -188,7 +195,7 @@ impl Splitter {
 fn is_prompt(line: &str) -> bool {
     static PROMPT: LazyLock<Result<Regex, regex::Error>> = LazyLock::new(|| {
         Regex::new(
-            r"^(?:\([a-z0-9_.-]+\) )?(?:\[?[A-Za-z0-9_.-]+@[A-Za-z0-9_.-]+(?:[: ][^ =]*?)?\]? ?[$#%>]|[A-Za-z0-9_.-]+:[~/][^ ]*[$#](?: |$)|(?:ba|z)?sh-[0-9.]+[$#]|(?:[~/][^ ]* [$#]|\$)(?: |$)|PS (?:[A-Z]:|/)[^>]*>|[A-Za-z0-9_.-]+:[^ ]+ [a-z0-9_.-]+\$ |[^ ]+@[^ ]+ MINGW|[A-Z]:\\[^ ]*>|[➜❯])",
+            r"^(?:\([a-z0-9_.-]+\) )?(?:\[?[A-Za-z0-9_.-]+@[A-Za-z0-9_.-]+(?:[: ][^ =]*?)?\]? ?[$#%>]|[A-Za-z0-9_.-]+:[~/][^ ]*[$#](?: |$)|(?:ba|z)?sh-[0-9.]+[$#]|(?:[~/][^ ]* [$#]|\$)(?: |$)|PS (?:[A-Z]:|/)[^>]*>|[A-Za-z0-9_.-]+:[^ ]+ [a-z0-9_.-]+\$ |[^ ]+@[^ ]+ MINGW|\[?[A-Za-z0-9_.@-]+@[A-Za-z0-9_.-]+[: ][^=|]{0,80}[$#](?: |$)|[A-Z]:\\[^ ]*>|[➜❯])",
         )
     });
     PROMPT

@@ -8,7 +8,11 @@ use swarm_facts::app::logical_lines;
 use swarm_facts::parse::{is_stack, is_top_key};
 
 /// The keys under which a line of JSON in a log has its message, and that of the docker command's own file.
-const FOREIGN_KEYS: [&str; 6] = ["msg", "message", "MESSAGE", "log", "level", "auths"];
+const FOREIGN_KEYS: [&str; 7] = [
+    "msg", "message", "MESSAGE", "log", "level", "error", "auths",
+];
+/// The usual options without a dash in their name. The others, such as `group`, are keys of many programs.
+const PLAIN_OPTIONS: [&str; 7] = ["bip", "debug", "dns", "hosts", "iptables", "ipv6", "mtu"];
 
 /// The kinds of configuration that can be examined without an engine. Any other file may be a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +71,9 @@ impl Named {
                 Ok(_) => Self::Nothing.kind(text),
                 Err(_) if is_json_log(text) => None,
                 Err(_) if has_key(text, |key| key == "services") => Some(FileKind::Stack),
-                Err(_) => has_key(text, is_daemon_option).then_some(FileKind::DaemonJson),
+                Err(_) => (has_key(text, is_daemon_option)
+                    || text.split('"').any(is_daemon_option))
+                .then_some(FileKind::DaemonJson),
             },
             Self::Nothing if text.trim() == "{}" => Some(FileKind::DaemonJson),
             Self::Nothing => FileKind::parsed(text),
@@ -107,7 +113,11 @@ impl FileKind {
         let first = text.lines().map(str::trim).find(|it| is_significant(it))?;
         let is_in_braces = first.starts_with('{') && !is_json_log(text);
 
-        if (is_in_braces || begins_stack(first)) && has_key(text, |key| key == "services") {
+        if (is_in_braces
+            || (begins_stack(first)
+                && (key_of(first) != Some("name") || has_services_at_top(text))))
+            && has_key(text, |key| key == "services")
+        {
             Some(Self::Stack)
         } else if is_in_braces
             && has_key(text, is_daemon_option)
@@ -152,8 +162,10 @@ impl FileKind {
     pub(super) fn shown_by(line: &str) -> Option<Self> {
         // Markdown quotes with `>`.
         let line = line.trim_start_matches(['>', ' ', '\t']).trim_end();
+        let is_plain = line.starts_with(['"', '“'])
+            && key_of(line).is_some_and(|it| PLAIN_OPTIONS.contains(&it));
         let has_option =
-            || !has_time(line) && has_key(line, is_daemon_option) && !is_json_log(line);
+            || !has_time(line) && (is_plain || has_key(line, is_own_option) || are_options(line));
         let after_services = line.strip_prefix("services:").map(str::trim_start);
         if after_services.is_some_and(|rest| rest.is_empty() || rest.starts_with('#')) {
             Some(Self::Stack)
@@ -172,11 +184,8 @@ impl FileKind {
             Self::DaemonJson => serde_json::from_str::<Value>(text).is_ok(),
             Self::Stack => {
                 let first = text.lines().find(|it| is_significant(it.trim()));
-                let is_section = |line: &str| {
-                    line.strip_suffix(':')
-                        .is_some_and(|key| key.bytes().all(|it| it.is_ascii_lowercase()))
-                };
-                first.is_some_and(is_section) && !text.contains("image")
+                let is_section = |key: &str| key.bytes().all(|it| it.is_ascii_lowercase());
+                first.and_then(key_of).is_some_and(is_section) && !has_services_at_top(text)
             }
             Self::NifiProperties | Self::Hosts => false,
         }
@@ -200,7 +209,7 @@ pub(super) fn is_significant(line: &str) -> bool {
         && line != "---"
 }
 
-/// Whether the text is one JSON object with options of dockerd. Other programs have `debug` too, but no `live-restore`.
+/// Whether the text is one JSON object with options of dockerd.
 fn are_options(text: &str) -> bool {
     serde_json::from_str::<Map<_, _>>(text).is_ok_and(|object| {
         let (known, other): (Vec<_>, Vec<_>) = object
@@ -212,21 +221,36 @@ fn are_options(text: &str) -> bool {
     })
 }
 
-/// Whether one of its first lines is a whole object that has more than options. The very first may be cut, or a banner.
+/// Whether it is a series of objects that are no options. The very first line may be cut, or a banner.
 fn is_json_log(text: &str) -> bool {
-    let lines = text.trim_start().lines().take(3);
-    let mut objects = lines
-        .filter(|line| line.starts_with('{'))
-        .flat_map(serde_json::from_str::<Map<_, _>>);
-    objects.any(|object| {
+    let is_record = |object: Map<String, Value>| {
         object
             .iter()
             .any(|(key, value)| !resembles_daemon_option(key, value))
-    })
+            && object.keys().all(|key| !is_own_option(key))
+    };
+    let lines = text
+        .trim_start()
+        .lines()
+        .take(3)
+        .filter(|line| line.starts_with('{'));
+    let series = serde_json::Deserializer::from_str(text).into_iter::<Map<_, _>>();
+    let mut series = Vec::from_iter(series.take(2).map_while(Result::ok));
+    lines.flat_map(serde_json::from_str).any(is_record)
+        || (series.len() == 2 && series.pop().is_some_and(is_record))
+}
+
+/// Other programs have `debug` too, but no `live-restore`.
+fn is_own_option(key: &str) -> bool {
+    key.contains('-') && is_daemon_option(key)
 }
 
 pub(super) fn begins_stack(line: &str) -> bool {
     key_of(line).is_some_and(is_top_key)
+}
+
+fn has_services_at_top(text: &str) -> bool {
+    text.lines().any(|line| line.starts_with("services:"))
 }
 
 fn has_key(text: &str, is_wanted: fn(&str) -> bool) -> bool {
@@ -251,14 +275,12 @@ fn has_time(line: &str) -> bool {
 /// `docker service logs nifi` also begins its lines with `nifi.`, and an error may begin with `Error:`.
 fn is_property(line: &str) -> bool {
     let is_of_nifi = line.starts_with("nifi.");
-    let entry = if is_of_nifi {
-        line.split_once(['=', ':']).or_else(|| {
-            line.split_once(' ')
-                .filter(|(_, value)| !value.trim().contains(' '))
-        })
-    } else {
-        line.split_once('=')
-    };
+    let is_one_word = |(_, value): &(&str, &str)| !value.trim().contains(' ');
+    let entry = line.split_once('=').filter(|(key, _)| !key.contains(':'));
+    let entry = entry.or_else(|| {
+        line.split_once([':', ' '])
+            .filter(|it| is_of_nifi && is_one_word(it))
+    });
     entry.is_some_and(|(key, _)| {
         !key.trim().contains([' ', '@', ':']) && (is_of_nifi || !has_time(line))
     })
