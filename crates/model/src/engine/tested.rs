@@ -5,13 +5,14 @@ use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::{Host, Snapshot};
 
 /// The tested engine versions, from the oldest to the newest. docs/install.md lists them, too.
-pub const TESTED: [&str; 6] = [
+pub const TESTED: [&str; 7] = [
     "20.10",
     "26.1",
     "28.5",
     "29.7.2",
     "29.8.0-dev",
     "29.10.0-dev",
+    "29.10.2",
 ];
 
 const OLDEST: &str = TESTED[0];
@@ -96,7 +97,7 @@ mod tests {
         {
             assert_eq!(describe_untested(&[engine].into()), None, "{engine}");
         }
-        for engine in ["29.10.0", "29.10.1-dev", "29.11.0", "30.0.0-rc.1"] {
+        for engine in ["29.10.3", "29.10.3-dev", "29.11.0", "30.0.0-rc.1"] {
             let said = describe_untested(&["29.7.2", engine].into()).unwrap();
             assert!(
                 said.starts_with(&format!("engine {engine} is newer")),
