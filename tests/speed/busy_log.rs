@@ -151,35 +151,3 @@ fn beside_ripgrep() {
         );
     }
 }
-
-#[test]
-#[ignore = "a benchmark"]
-fn named_as_a_file() {
-    let doctor = std::env::var_os("SWARM_DOCTOR_MEASURE")
-        .map_or_else(swarm_harness::built_doctor, Into::into);
-    let doctor = doctor.to_str().unwrap();
-    let root = tempfile::tempdir().unwrap();
-    std::fs::create_dir_all(root.path().join("var/log")).unwrap();
-    let log = root.path().join("var/log/messages");
-    for one_in in [600, 4] {
-        write(&log, one_in);
-        let below_root = [
-            doctor,
-            "run",
-            "--check-timeout",
-            "60s",
-            "--root",
-            root.path().to_str().unwrap(),
-        ];
-        let as_file = [doctor, "run", log.to_str().unwrap()];
-        let both = |_| [&below_root[..], &as_file].map(|run| cost(run, "host/ipvs-missing"));
-        let runs: Vec<_> = (0..RUNS).map(both).collect();
-        let [of_root, of_file] = [0, 1].map(|way| median(runs.iter().map(|run| run[way].0)));
-        println!(
-            "{} MB, statistics in 1 of {one_in} engine lines: {of_file:.2} s of CPU, {:.2} times the {of_root:.2} s below --root, {:.0} MiB",
-            log.metadata().unwrap().len() / 1_000_000,
-            of_file / of_root,
-            median(runs.iter().map(|run| run[1].1)) / 1024.0
-        );
-    }
-}

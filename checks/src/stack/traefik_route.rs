@@ -47,13 +47,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
 
+    let name = stack.deployed_name().or_else(|| guess_stack_name(compose));
+    let name = name.unwrap_or("STACK");
     let mut providers = Providers {
         swarm_proxies: Vec::new(),
         reads_containers: false,
         network_names_result: Ok(()),
     };
     for service in &compose.services {
-        providers.add_planned(service, compose, stack);
+        providers.add_planned(service, compose, name);
     }
     // The proxy is often in another stack.
     for service in ctx.snapshot.services.items() {
@@ -62,7 +64,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
     for service in &compose.services {
         let has_tasks = service.global || service.replicas.value > 0;
-        if has_tasks && let Some(flaw) = providers.find_flaw(service, compose, stack) {
+        if has_tasks && let Some(flaw) = providers.find_flaw(service, compose, name) {
             report(service, &flaw, &providers.swarm_proxies, stack, out);
         }
     }
@@ -73,7 +75,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 impl Providers {
-    fn add_planned(&mut self, service: &StackService, compose: &Compose, stack: &Stack) {
+    fn add_planned(&mut self, service: &StackService, compose: &Compose, stack: &str) {
         let env = as_pairs(&service.env);
         let Some(provider) = docker_provider(image_of(service), service.command.iter(), env) else {
             return;
@@ -113,7 +115,7 @@ impl Providers {
     }
 
     /// Checks the labels alone, then against the proxies' settings, and last the networks, if their names are known.
-    fn find_flaw(&self, service: &StackService, compose: &Compose, stack: &Stack) -> Option<Flaw> {
+    fn find_flaw(&self, service: &StackService, compose: &Compose, stack: &str) -> Option<Flaw> {
         let labels = as_pairs(&service.labels);
         let flaw = self
             .find_label_flaw(service)
@@ -219,7 +221,7 @@ fn strip_network_key<'a>(value: &'a str, compose: &Compose) -> Option<&'a str> {
         .find_map(|network| value.strip_suffix(&network.key.value)?.strip_suffix('_'))
 }
 
-fn network_names_in_swarm(service: &StackService, compose: &Compose, stack: &Stack) -> Vec<String> {
+fn network_names_in_swarm(service: &StackService, compose: &Compose, stack: &str) -> Vec<String> {
     network_keys(service)
         .into_iter()
         .map(|key| name_in_swarm(key, compose, stack))
@@ -227,7 +229,7 @@ fn network_names_in_swarm(service: &StackService, compose: &Compose, stack: &Sta
 }
 
 /// A network is called `STACK_KEY` in the swarm, unless it has an explicit `name` or is external.
-fn name_in_swarm(key: &str, compose: &Compose, stack: &Stack) -> String {
+fn name_in_swarm(key: &str, compose: &Compose, stack: &str) -> String {
     let network = compose
         .resources
         .iter()
@@ -241,6 +243,5 @@ fn name_in_swarm(key: &str, compose: &Compose, stack: &Stack) -> String {
         }
     }
 
-    let stack_name = stack.deployed_name().or_else(|| guess_stack_name(compose));
-    format!("{}_{key}", stack_name.unwrap_or("STACK"))
+    format!("{stack}_{key}")
 }
