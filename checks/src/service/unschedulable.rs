@@ -1,13 +1,11 @@
 mod diagnosis;
 
 use diagnosis::Scheduling;
-use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::Availability;
 use swarm_facts::only;
-use swarm_facts::service::{Service, SpecPart, Task};
+use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_model::placement::{accepts_tasks, satisfies_constraints};
-use swarm_model::remedies::roll_back::{has_way_back, roll_back_or};
 use swarm_model::tasks::local_data::{data_holders, has_only_crashed_on};
 use swarm_model::tasks::pending::{awaits_room, has_found_no_node};
 use swarm_model::tasks::task_slots::{seconds_since, wanted_slots};
@@ -121,12 +119,7 @@ fn check_pending_tasks<'a>(
         finding.may_be_caused_by(Condition::GossipKeys);
     }
 
-    let remedy = diagnosis.remedy(service);
-    if began_with_new_reservation(service, first, ctx) && has_way_back(service, ctx) {
-        finding.remedy(roll_back_or(&remedy, service));
-    } else {
-        finding.remedy(remedy);
-    }
+    finding.remedy(diagnosis.remedy(service));
     Ok(())
 }
 
@@ -139,17 +132,6 @@ fn names_unknown_host(service: &Service, nodes: &[Node]) -> bool {
         let alone = std::slice::from_ref(constraint);
         is_about_membership && !nodes.iter().any(|node| satisfies_constraints(alone, node))
     })
-}
-
-/// Whether the task lacks resources since a recent update changed them, while the previous spec did get a node.
-fn began_with_new_reservation(service: &Service, pending: &Task, ctx: &CheckContext<'_>) -> bool {
-    let was_scheduled_before = ctx
-        .tasks_of(service)
-        .any(|task| task.template == service.previous_template && task.node.is_some());
-    has_error(ErrorClass::NoResources, &pending.error)
-        && service.changed_parts.contains(&SpecPart::Resources)
-        && service.was_just_updated(ctx.snapshot.taken)
-        && was_scheduled_before
 }
 
 fn scheduling_of<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Scheduling<'a> {

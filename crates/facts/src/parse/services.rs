@@ -54,7 +54,6 @@ fn convert_service(answer: ServiceAnswer) -> Service {
             .iter()
             .any(|it| it.part == part && it.key == key)
     };
-    let is_replaced = |old: &&Reference| container.configs.iter().all(|it| it.name != old.name);
 
     let mut networks = Vec::new();
     let mut network_aliases = Vec::new();
@@ -83,8 +82,8 @@ fn convert_service(answer: ServiceAnswer) -> Service {
         replaced_configs: old
             .configs
             .iter()
-            .filter(is_replaced)
             .filter_map(config_file)
+            .filter(|config| is_changed(Part::Config, &["configs", &config.path]))
             .collect(),
         name: spec.name,
         image: container.image,

@@ -6,9 +6,10 @@ use super::super::failure::{Failure, Manner};
 use super::super::{Cause, quoted_setting, servers_of};
 use super::edits::{Place, Setting, find_edit_behind_error};
 use super::{Difference, Reach, Twin};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::connection::{EditedFile, access, is_same_error};
-use swarm_facts::service::{Changed, Service};
-use swarm_facts::{SignedDuration, UpdateState};
+use swarm_facts::service::{Changed, Service, SpecPart};
+use swarm_facts::{SignedDuration, TaskState, UpdateState};
 use swarm_model::paths::RunningWorkload;
 use swarm_model::phrase::format_minute;
 use swarm_model::remedies::roll_back::{has_way_back, or_roll_back, roll_back_or};
@@ -293,7 +294,15 @@ pub(in crate::service::cause) fn offer_way_back(
     service: &Service,
     ctx: &CheckContext<'_>,
 ) {
-    use Condition::{Healthy, Listening, Running};
+    use Condition::{Healthy, Listening, Running, Scheduled};
+    if finding.breaks_any(&[Scheduled])
+        && needs_more_room(service, ctx)
+        && has_way_back(service, ctx)
+    {
+        finding.remedy = finding.remedy.as_ref().map(|it| roll_back_or(it, service));
+        return;
+    }
+
     let before = Predecessor::of(service, ctx);
     let is_paused = service.update_state() == UpdateState::Paused;
     if !finding.breaks_any(&[Healthy, Running, Listening])
@@ -315,6 +324,17 @@ pub(in crate::service::cause) fn offer_way_back(
             or_roll_back(remedy, service)
         }
     });
+}
+
+/// Whether a task lacks resources since a recent update changed them, while the version before did get a node.
+fn needs_more_room(service: &Service, ctx: &CheckContext<'_>) -> bool {
+    let tasks = || ctx.tasks_of(service);
+    service.changed_parts.contains(&SpecPart::Resources)
+        && service.was_just_updated(ctx.snapshot.taken)
+        && tasks().any(|it| it.template == service.previous_template && it.node.is_some())
+        && tasks().any(|it| {
+            it.state == TaskState::Pending && has_error(ErrorClass::NoResources, &it.error)
+        })
 }
 
 fn warning_of_parallelism(mut remedy: Remedy, service: &Service) -> Remedy {
