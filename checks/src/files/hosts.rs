@@ -23,9 +23,15 @@ pub fn check_hosts(file: &File) -> Vec<Findings<'static>> {
             let first = *first_lines
                 .entry((host_name::normalized(name), line.addr.is_ipv4()))
                 .or_insert(line);
-            if let Some(summary) = describe_fault(name, line, first)
-                && out.found.len() < MAX_FINDINGS
-            {
+            if let Some(summary) = describe_fault(name, line, first) {
+                if out.found.len() == MAX_FINDINGS {
+                    let rest = format!(
+                        "only {MAX_FINDINGS} wrong entries are reported, and line {} has another",
+                        line.number
+                    );
+                    out.inconclusive(subject(file), file.undecidable(rest));
+                    return vec![out];
+                }
                 // Of two addresses, the first one is in effect.
                 let wrong = if first.addr == line.addr || is_pinned_task(name, line) {
                     line

@@ -140,12 +140,16 @@ pub(super) fn positional_password(cursor: &Cursor<'_>) -> Option<Range<usize>> {
     }
 }
 
-/// Finds the value in `echo value | docker login --password-stdin`, unless it is a variable.
+/// Finds the value in `echo value | docker login --password-stdin` or `| docker secret create`, unless it is a variable.
 fn piped_password(text: &str, pos: usize) -> Option<Range<usize>> {
     let (_, after) = split_off_command(&text[pos..])?;
-    let feeds_stdin_flag = after.starts_with('|') && after.contains("-stdin");
-    let value = next_shell_word(text, pos + "echo ".len());
-    (feeds_stdin_flag && !text[value.clone()].starts_with('$')).then_some(value)
+    let takes_secret =
+        after.starts_with('|') && (after.contains("-stdin") || after.contains("secret create"));
+    let mut value = next_shell_word(text, pos + "echo ".len());
+    if &text[value.clone()] == "-n" {
+        value = next_shell_word(text, value.end);
+    }
+    (takes_secret && !text[value.clone()].starts_with('$')).then_some(value)
 }
 
 /// With `-b`, the last argument of `htpasswd` is the password.

@@ -145,3 +145,23 @@ fn a_packed_text() {
         words,
     );
 }
+
+#[test]
+fn indentation_that_only_docker_accepts() {
+    let lists = (0..257).map(|it| format!("x-{it}:\n  k: [\n    a\n]\n"));
+    let stack = STACK.to_owned() + &String::from_iter(lists);
+    expect("stack.yml", stack, 3, "more than 256 lines");
+}
+
+#[test]
+fn lists_of_findings() {
+    let errors = (0..21).map(|it| format!("bind source path does not exist: /srv/{it}\n"));
+    expect("app.log", String::from_iter(errors), 1, "only the first 20");
+    let entries = (0..21).map(|it| format!("10.0.1.{it} tasks.web{it}\n"));
+    expect(
+        "hosts",
+        String::from_iter(entries),
+        3,
+        "only 20 wrong entries",
+    );
+}

@@ -234,20 +234,16 @@ fn the_category_of_a_rule_that_cannot_be_read_is_no_typo() {
 }
 
 #[test]
-fn valid_settings_above_other_lines_are_judged_but_never_called_malformed() {
+fn settings_above_other_lines_are_never_called_malformed() {
     expect_of(
         "paste.txt",
         "{\"live-restore\": true}\nWhy?\n",
         1,
         "engine/live-restore",
     );
-    for settings in [STACK, "{\n  \"debug\": true\n}\n"] {
-        expect_of(
-            "paste.txt",
-            format!("{settings}Is that right?\n"),
-            3,
-            "between two lines of ```",
-        );
+    for (settings, code) in [(STACK, 2), ("{\n  \"debug\": true\n}\n", 3)] {
+        let text = format!("{settings}Is that right?\n");
+        expect_of("paste.txt", text, code, "between two lines of ```");
     }
     expect_of(
         "paste.txt",
@@ -325,13 +321,29 @@ fn a_fenced_block_is_what_all_of_it_says() {
     let with_brace = format!("{STACK}    volumes:\n      - ${{PWD}}/a:/a # site\n    replica: 2\n");
     expect_of("paste.md", fenced(&with_brace), 1, "replica");
     for block in [
-        "name: Tests\njobs:\n  test:\n    services:\n      db:\n        image: db:1\n",
         "nifi.web.http.port=8080\n# docker publishes it\nnifi.web.http.host=0.0.0.0\n",
-        "{\"name\": \"shop\", \"debug\": true, \"port\": 80}\n",
-        "http:\n  services:\n    shop: {}\n",
+        "{\"name\": \"shop\", \"port\": 80}\n",
         "# /etc/docker/daemon.json\n{\"debug\": true}\n",
     ] {
         expect_of("paste.md", fenced(block), 0, "No fault found");
+    }
+    for block in [
+        "name: Tests\njobs:\n  test:\n    services:\n      db:\n        image: db:1\n",
+        "{\"debug\": true, \"colour\": 1, \"size\": 2}\n",
+        "my setup:\n  services:\n    shop: {}\n",
+        "service:\n  web:\n    image: web:1\n",
+        "     1\tservices:\n     2\t  web: {}\n",
+    ] {
+        expect_of("paste.md", fenced(block), 3, "does not fit");
+    }
+    for (block, check) in [
+        (
+            "services:\n  web:\n    image: a\n   ports: []\n",
+            "stack/malformed",
+        ),
+        ("{\n  \"mtu\": 1400,\n}\n", "daemon-json-malformed"),
+    ] {
+        expect_of("paste.md", fenced(block), 1, check);
     }
     let error = "nifi.web.http.port=8080\njava.lang.OutOfMemoryError: Java heap space\n";
     expect_of("nifi.properties", error, 1, "OutOfMemoryError");

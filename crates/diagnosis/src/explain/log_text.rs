@@ -31,6 +31,8 @@ pub struct LogText {
     pub(crate) settings: Vec<RangeInclusive<u32>>,
     /// What was not read, as sentences that name the limit.
     pub(crate) unread: Vec<String>,
+    /// What was read, and is not listed.
+    pub(super) left_out: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -74,12 +76,19 @@ impl LogText {
                 "its different error lines take more than {limit} MiB, so some up to line {number} were not looked up"
             )
         });
+        let unlisted = held.last_unlisted.map(|number| {
+            let limit = Relevance::Alarming.room() >> 10;
+            format!(
+                "its different lines with unknown errors take more than {limit} KiB, so some up to line {number} are not listed"
+            )
+        });
         let series = held.series.into_values();
         let mut lines = Vec::from_iter(series.flat_map(|it| it.first.into_iter().chain(it.last)));
         lines.sort_by_key(|line| line.number);
         Ok(Self {
+            secrets: secrets.into_lines(lines.iter().map(|line| line.text.as_str())),
             lines,
-            secrets: secrets.into_lines(),
+            left_out: Vec::from_iter(unlisted),
             settings: Vec::new(),
             unread: cut.into_iter().chain(lost).collect(),
         })
@@ -99,6 +108,8 @@ struct Held {
     sieve: Option<Sieve>,
     /// The last line with a known error that had no room.
     last_lost: Option<u32>,
+    /// The same, for an error that nothing knows.
+    last_unlisted: Option<u32>,
 }
 
 #[derive(Default)]
@@ -148,6 +159,8 @@ impl Held {
                 self.bytes += series.bytes();
             } else if relevance == Relevance::Known {
                 self.last_lost = self.last_lost.max(series.last_number());
+            } else if relevance == Relevance::Alarming {
+                self.last_unlisted = self.last_unlisted.max(series.last_number());
             }
             has_room
         });

@@ -26,6 +26,7 @@ pub use verdict::{JudgedText, judge_text};
 use crate::policy::Policy;
 use paste::{Entry, Paste};
 use relevance::Sieve;
+use std::collections::BTreeSet;
 use swarm_catalogue::{ErrorSource, KnownErrors, Meaning, Row};
 use swarm_checks::built_in;
 use swarm_checks::engine::{Known, known_line};
@@ -57,6 +58,9 @@ pub struct Explained {
     pub unknown: Vec<String>,
     /// What was not read, and why.
     pub unread: Vec<String>,
+    /// What was read, and is not listed, as sentences that name the limit.
+    #[doc(hidden)]
+    pub left_out: BTreeSet<String>,
     /// Whether a message is cut off.
     pub is_cut: bool,
 }
@@ -497,21 +501,27 @@ impl Explained {
         }
     }
 
+    /// A repetition only makes the answer that is listed more recent. So does an answer for which its kind has no room.
     fn add_unless_repeated(&mut self, answer: ExplainedError) {
-        let row = |it: &ExplainedError| it.row.map(|row| &row.id);
-        let is_of_kind = |it: &&ExplainedError| it.id() == answer.id() && row(it) == row(&answer);
-        let is_full = self.answers.iter().filter(is_of_kind).count() >= MAX_ANSWERS_OF_A_KIND;
-        let is_same = |it: &&mut ExplainedError| {
-            (it.id() == answer.id() && it.summary == answer.summary)
-                || (is_full && is_of_kind(&&**it))
-        };
-        match self.answers.iter_mut().find(is_same) {
-            Some(same) => {
-                same.last_turn = same.last_turn.max(answer.last_turn);
-                same.last_logged = same.last_logged.max(answer.last_logged);
-            }
-            None => self.answers.push(answer),
+        let kind = |it: &ExplainedError| (it.id(), it.row.map(|row| &row.id));
+        let is_of_kind = |it: &ExplainedError| kind(it) == kind(&answer);
+        let is_same = |it: &ExplainedError| it.id() == answer.id() && it.summary == answer.summary;
+
+        let mut listed = self.answers.iter().position(is_same);
+        if listed.is_none()
+            && self.answers.iter().filter(|it| is_of_kind(it)).count() >= MAX_ANSWERS_OF_A_KIND
+        {
+            self.left_out.insert(format!(
+                "only the first {MAX_ANSWERS_OF_A_KIND} different errors of the kind {} are listed",
+                answer.id()
+            ));
+            listed = self.answers.iter().position(is_of_kind);
         }
+        let Some(listed) = listed.map(|at| &mut self.answers[at]) else {
+            return self.answers.push(answer);
+        };
+        listed.last_turn = listed.last_turn.max(answer.last_turn);
+        listed.last_logged = listed.last_logged.max(answer.last_logged);
     }
 
     /// Reports an unknown fatal line if all other answers are minor, so that a warning or an exit code is not taken for the cause.

@@ -1,18 +1,21 @@
 //! Remembers the secrets that a text names, because a line that is kept may repeat one from a line that is not.
+//!
+//! A log may name a token in each line, so only a hash of each secret is held.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeSet, HashSet};
+use std::hash::{BuildHasher, RandomState};
 
 /// Lines are searched in pieces of this size.
 const PIECE_BYTES: usize = 64 << 10;
-/// So many are kept from the start of a text, and again from its end. A text with more has the tokens of single requests.
-const MAX_SECRETS: usize = 2_000;
-const MAX_SECRET_BYTES: usize = 256;
+/// A longer secret is remembered in parts.
+const MAX_PART_BYTES: usize = 128;
 
 #[derive(Default)]
 pub(super) struct NamedSecrets {
     piece: String,
-    first: BTreeSet<String>,
-    last: VecDeque<String>,
+    hasher: RandomState,
+    hashes: HashSet<u64>,
+    lengths: BTreeSet<usize>,
 }
 
 impl NamedSecrets {
@@ -23,29 +26,44 @@ impl NamedSecrets {
         }
     }
 
-    /// Lines that name each secret again, for the redaction.
-    pub(super) fn into_lines(mut self) -> String {
+    /// Lines that name each secret again that is in one of the `kept` lines, for the redaction.
+    pub(super) fn into_lines<'a>(mut self, kept: impl Iterator<Item = &'a str>) -> String {
         self.search();
-        self.first
-            .iter()
-            .chain(&self.last)
+        if self.hashes.is_empty() {
+            return String::new();
+        }
+
+        let words = BTreeSet::from_iter(kept.flat_map(str::split_whitespace));
+        let found = BTreeSet::from_iter(words.into_iter().flat_map(|word| self.find_in(word)));
+        found
+            .into_iter()
             .flat_map(|it| ["\nPASSWORD=", it])
             .collect()
     }
 
+    fn find_in<'a>(&self, word: &'a str) -> impl Iterator<Item = &'a str> {
+        let parts = (0..word.len()).flat_map(move |start| {
+            let lengths = self.lengths.range(..=word.len() - start);
+            lengths.filter_map(move |length| word.get(start..start + length))
+        });
+        parts.filter(|part| self.hashes.contains(&self.hasher.hash_one(part)))
+    }
+
     fn search(&mut self) {
-        let secrets = swarm_redaction::repeatable_secrets(&self.piece).into_iter();
-        let secrets = secrets.filter(|it| it.len() <= MAX_SECRET_BYTES);
-        for secret in secrets {
-            if self.first.len() < MAX_SECRETS {
-                self.first.insert(secret.to_owned());
-            } else if !self.first.contains(secret) && self.last.back().is_none_or(|it| it != secret)
-            {
-                self.last.push_back(secret.to_owned());
+        for mut rest in swarm_redaction::repeatable_secrets(&self.piece) {
+            while !rest.is_empty() {
+                // The last part must not be so short that ordinary words have it.
+                let end = if rest.len() > MAX_PART_BYTES {
+                    MAX_PART_BYTES / 2
+                } else {
+                    rest.len()
+                };
+                let (part, after) = rest.split_at(rest.floor_char_boundary(end));
+                self.hashes.insert(self.hasher.hash_one(part));
+                self.lengths.insert(part.len());
+                rest = after;
             }
         }
-        self.last
-            .drain(..self.last.len().saturating_sub(MAX_SECRETS));
         self.piece.clear();
     }
 }

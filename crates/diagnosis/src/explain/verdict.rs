@@ -44,6 +44,7 @@ pub fn judge_text(
 
     let mut explained = look_up(&paste, !logs.is_empty(), policy.catalogue.errors);
     explained.unread.clone_from(&text.unread);
+    explained.left_out.extend(text.left_out.iter().cloned());
     let is_from_dockerd = !logs.is_empty() && has_engine_lines(&paste, policy.catalogue.errors);
     let judge = |log| judge_engine_log(name, log, &paste, is_from_dockerd, policy);
     let of_engines = logs.into_iter().map(judge).reduce(combine);
@@ -54,7 +55,15 @@ pub fn judge_text(
     let diagnosis = add_known_errors(of_engines, &explained.answers, name, policy).map(|judged| {
         let mut output = judged.output;
         output.add_pasted(quoted_output(&paste, &explained.answers));
+        let mut notes = judged.notes;
+        notes.extend(
+            explained
+                .left_out
+                .iter()
+                .map(|what| format!("{name}: {what}")),
+        );
         Diagnosis {
+            notes,
             findings: arranged_like(&explained.answers, judged.findings),
             extent: Extent::Files(vec![name.to_owned()]),
             output,

@@ -1,10 +1,12 @@
 //! Finds the settings in a text. The text is split in one pass, at the fences of Markdown and the prompts of a shell.
 
-use super::kind::{FileKind, begins_stack, is_significant};
+use super::kind::{FileKind, is_significant};
+use super::refused::{Judged, Refusal, key_of};
 use super::user_file::{MAX_SETTINGS_BYTES, Settings};
 use regex::Regex;
 use std::ops::RangeInclusive;
 use std::sync::LazyLock;
+use swarm_facts::parse::is_top_key;
 use swarm_facts::parse::log::without_colours;
 
 const MAX_BLOCKS: usize = 32;
@@ -25,8 +27,57 @@ pub(super) struct Blocks {
 }
 
 impl Blocks {
-    fn has_stack(&self) -> bool {
-        self.settings.iter().any(|it| it.kind == FileKind::Stack)
+    /// `first` is the number of the text's first line.
+    fn add_parsed(&mut self, kind: FileKind, first: u32, text: &str) {
+        let is_second_stack =
+            kind == FileKind::Stack && self.settings.iter().any(|it| it.kind == kind);
+        if is_second_stack && !text.contains("image") {
+            return self.leave_unread(format!(
+                "the stack from line {first} on has no image; if it overrides another, save both and name them to preflight"
+            ));
+        }
+        let lines = self.add(kind, first, text);
+        self.parsed.extend(lines);
+    }
+
+    /// `mark` is the number of the line that looks like settings.
+    fn add_refused(&mut self, kind: FileKind, first: u32, mark: u32, text: &str) {
+        if self.unread.len() >= MAX_BLOCKS {
+            return;
+        }
+        let Refusal { line, why, judged } = kind.refusal(text);
+        match judged {
+            Judged::Nothing => {}
+            Judged::All => drop(self.add(kind, first, text)),
+            Judged::Object(object) => self.add_parsed(kind, first, object),
+        }
+        self.leave_unread(format!(
+            "line {mark} looks like {}, but line {} does not fit ({why}); if it is other text, {ADVICE}",
+            kind.noun(),
+            first + line.saturating_sub(1)
+        ));
+    }
+
+    fn add(&mut self, kind: FileKind, first: u32, text: &str) -> Option<RangeInclusive<u32>> {
+        if self.settings.len() == MAX_BLOCKS {
+            self.leave_unread(format!(
+                "only its first {MAX_BLOCKS} blocks of settings are judged"
+            ));
+            return None;
+        }
+        let lines = first..=first + text.lines().count().saturating_sub(1) as u32;
+        self.settings.push(Settings {
+            kind,
+            bytes: ("\n".repeat(first as usize - 1) + text).into_bytes(),
+            lines: Some(lines.clone()),
+        });
+        Some(lines)
+    }
+
+    fn leave_unread(&mut self, reason: String) {
+        if self.unread.len() < MAX_BLOCKS && !self.unread.contains(&reason) {
+            self.unread.push(reason);
+        }
     }
 }
 
@@ -48,8 +99,8 @@ struct Block {
     text: String,
     /// Whether it begins as settings do in which `#` starts a comment. `None` until it has more than those.
     has_comments: Option<bool>,
-    /// The first line that only settings have.
-    sign: Option<(u32, FileKind)>,
+    /// The first line that settings have.
+    mark: Option<(u32, FileKind)>,
 }
 
 impl Splitter {
@@ -74,15 +125,15 @@ impl Splitter {
                 block.text.extend([line, "\n"]);
             }
         }
+        if block.mark.is_none() {
+            block.mark = FileKind::marked_by(line).map(|kind| (number, kind));
+        }
         if block.has_comments.is_none() && is_significant(line.trim()) {
             let is_entry = matches!(
-                FileKind::shown_by(line),
-                Some(FileKind::Hosts | FileKind::NifiProperties)
+                block.mark,
+                Some((_, FileKind::Hosts | FileKind::NifiProperties))
             );
-            block.has_comments = Some(is_entry || begins_stack(line));
-        }
-        if block.sign.is_none() {
-            block.sign = FileKind::shown_by(line).map(|kind| (number, kind));
+            block.has_comments = Some(is_entry || key_of(line).is_some_and(is_top_key));
         }
     }
 
@@ -118,75 +169,26 @@ impl Splitter {
         }
         match self.fence {
             Some(open) if indent <= open + MAX_FENCE_SHIFT => self.fence = None,
-            None if indent == 0 || self.block.sign.is_none() => self.fence = Some(indent),
+            None if indent == 0 || self.block.mark.is_none() => self.fence = Some(indent),
             _ => return false,
         }
         true
     }
 
     fn close(&mut self) {
-        let Block {
-            first, text, sign, ..
-        } = std::mem::take(&mut self.block);
-        let Some(first) = first else {
+        let block = std::mem::take(&mut self.block);
+        let Some(first) = block.first else {
             return;
         };
-        let found = &mut self.found;
-        let is_whole = text.len() <= MAX_SETTINGS_BYTES;
-        let parsed = is_whole.then(|| FileKind::parsed(&text)).flatten();
-
-        let reason = match (parsed.or_else(|| FileKind::damaged(&text)), sign) {
-            (None, None) => return,
-            (None, Some((_, kind))) if kind.is_look_alike(&text) => return,
-            (None, Some((number, kind))) => {
-                let skipped = text
-                    .lines()
-                    .take_while(|it| !is_significant(it.trim()))
-                    .count();
-                let other = first as usize + skipped;
-                let noun = kind.noun();
-                format!(
-                    "line {number} looks like {noun}, but line {other} is no part of one; {ADVICE}"
-                )
-            }
-            (Some(_), _) if !is_whole => {
-                format!(
-                    "the settings from line {first} on are larger than 1 MiB, which is their limit"
-                )
-            }
-            (Some(_), _) if found.settings.len() == MAX_BLOCKS => {
-                format!("only its first {MAX_BLOCKS} blocks of settings are judged")
-            }
-            (Some(FileKind::Stack), _)
-                if parsed.is_some() && found.has_stack() && !text.contains("image") =>
-            {
-                format!(
-                    "the stack from line {first} on overrides another; save both, and name them to preflight"
-                )
-            }
-            (Some(kind), _) => {
-                let start = parsed.map(|_| &*text).or_else(|| kind.valid_start(&text));
-                let judged = start.unwrap_or(&text);
-                let last = first + judged.lines().count().saturating_sub(1) as u32;
-                found.settings.push(Settings {
-                    kind,
-                    bytes: ("\n".repeat(first as usize - 1) + judged).into_bytes(),
-                    lines: Some(first..=last),
-                });
-                found.parsed.extend(start.map(|_| first..=last));
-
-                let noun = kind.noun();
-                match start {
-                    _ if parsed.is_some() => return,
-                    Some(_) => format!("what follows line {last} is no part of {noun}; {ADVICE}"),
-                    None => format!(
-                        "the text from line {first} on is not valid as {noun}; if it has other lines too, {ADVICE}"
-                    ),
-                }
-            }
-        };
-        if found.unread.len() < MAX_BLOCKS && !found.unread.contains(&reason) {
-            found.unread.push(reason);
+        let is_whole = block.text.len() <= MAX_SETTINGS_BYTES;
+        match (is_whole.then(|| FileKind::parsed(&block.text)).flatten(), block.mark) {
+            (Some(kind), _) => self.found.add_parsed(kind, first, &block.text),
+            (None, Some((mark, kind))) if is_whole => self.found.add_refused(kind, first, mark, &block.text),
+            (None, Some((mark, kind))) => self.found.leave_unread(format!(
+                "line {mark} looks like {}, but its block is larger than 1 MiB, which is the limit for settings; {ADVICE}",
+                kind.noun()
+            )),
+            (None, None) => {}
         }
     }
 }

@@ -4,6 +4,7 @@
 
 mod blocks;
 mod kind;
+mod refused;
 mod settings;
 mod user_file;
 

@@ -201,6 +201,8 @@ pub struct Surroundings {
 
 /// The most mounted files of a stack that are read.
 pub const MAX_FILES: usize = 1_000;
+/// The most servers of volumes whose names are resolved.
+pub const MAX_SERVERS: usize = 32;
 
 /// The variable that stands in a redacted file for a password hash with single dollars, which docker reads as variables.
 pub const SINGLE_DOLLAR_HASH: &str = "SINGLE_DOLLAR_HASH";

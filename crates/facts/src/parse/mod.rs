@@ -39,7 +39,7 @@ pub use stack::{
     compose, compose_files, redact as redact_compose, redact_in_shell as redact_compose_in_shell,
     withhold as withhold_compose,
 };
-pub use stack::{is_stack, is_top_key, yaml_paths};
+pub use stack::{is_top_key, stack_error, yaml_paths};
 pub use token::parse_join_token;
 
 /// A reference to an artifact in a bundle, which may be missing.

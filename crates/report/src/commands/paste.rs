@@ -62,6 +62,7 @@ fn write_closing_notes(writer: &mut ReportWriter<'_>, explained: &Explained) -> 
     let Explained {
         answers,
         unread,
+        left_out,
         is_cut,
         ..
     } = explained;
@@ -73,6 +74,9 @@ fn write_closing_notes(writer: &mut ReportWriter<'_>, explained: &Explained) -> 
     }
     for reason in unread {
         write_paragraph(writer, &format!("Not all of the text was read: {reason}."))?;
+    }
+    for what in left_out {
+        write_paragraph(writer, &format!("Note: {what}."))?;
     }
 
     if !answers.is_empty() {

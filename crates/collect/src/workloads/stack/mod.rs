@@ -15,11 +15,9 @@ use swarm_facts::stack::{
     Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, PLAN, STANDARD_INPUT, SURROUNDINGS,
     StackResource, Surroundings, resolve_path,
 };
-use swarm_facts::stack::{MAX_FILE_BYTES, MAX_FILES};
+use swarm_facts::stack::{MAX_FILE_BYTES, MAX_FILES, MAX_SERVERS};
 use swarm_facts::{FactGroup, artifact};
 
-/// The most servers of volumes that are resolved.
-const MAX_SERVERS: usize = 8;
 /// The timeout for resolving one server.
 const LOOKUP_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 /// Mounted files with these extensions are read.
@@ -254,6 +252,10 @@ struct NamedPaths {
 }
 
 impl NamedPaths {
+    fn has_settings(&self, path: &str) -> bool {
+        has_settings_extension(path) || self.of_settings.contains(path)
+    }
+
     fn of(compose: &Compose, directory: &str, has_own_files: bool) -> Self {
         let mut paths = Self::default();
         for service in &compose.services {
@@ -326,18 +328,20 @@ fn encode_file(config: &StackResource, directory: &str) -> Option<String> {
 
 /// Whether this host resolves the names of servers; a name without an answer in time is left out.
 async fn resolve_servers(names: BTreeSet<String>) -> BTreeMap<String, bool> {
-    let mut servers = BTreeMap::new();
-    for name in names
+    let names = names
         .into_iter()
-        .take(MAX_SERVERS)
-        .filter(|name| name.parse::<std::net::IpAddr>().is_err())
-    {
-        let lookup = tokio::time::timeout(LOOKUP_TIMEOUT, lookup::addresses_of(&name)).await;
-        if let Ok(found) = lookup {
-            servers.insert(name, found.is_ok_and(|addrs| !addrs.is_empty()));
-        }
-    }
-    servers
+        .filter(|name| name.parse::<std::net::IpAddr>().is_err());
+    let lookups = names.take(MAX_SERVERS).map(async |name| {
+        let found = tokio::time::timeout(LOOKUP_TIMEOUT, lookup::addresses_of(&name))
+            .await
+            .ok()?;
+        Some((name, found.is_ok_and(|addrs| !addrs.is_empty())))
+    });
+    futures_util::future::join_all(lookups)
+        .await
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 /// The state of the paths that a stack names.
@@ -388,37 +392,29 @@ fn inspect_paths(paths: NamedPaths) -> Mounted {
 
     for path in paths.env_files.iter().chain(&paths.binds) {
         let size = std::fs::metadata(path).map_or(0, |metadata| metadata.len());
-        if size > MAX_FILE_BYTES
-            && (paths.env_files.contains(path)
-                || has_settings_extension(path)
-                || paths.of_settings.contains(path))
-        {
+        if size > MAX_FILE_BYTES && (paths.env_files.contains(path) || paths.has_settings(path)) {
             mounted.sizes.insert(path.clone(), size);
         }
     }
 
     // A config whose file is also bind-mounted is read with the bind mounts below.
     for path in paths.configs.difference(&paths.binds) {
-        if has_settings_extension(path) || paths.of_settings.contains(path) {
+        if paths.has_settings(path) {
             mounted.add_settings_file(path);
         }
     }
 
     // Only the shell that deploys the stack knows what `~` stands for.
-    for path in paths
-        .binds
-        .into_iter()
-        .filter(|path| !path.starts_with('~'))
-    {
-        let metadata = std::fs::metadata(&path);
+    for path in paths.binds.iter().filter(|path| !path.starts_with('~')) {
+        let metadata = std::fs::metadata(path);
         if metadata.as_ref().is_ok_and(std::fs::Metadata::is_dir) {
             for name in IN_FOLDERS.iter() {
                 mounted.add_settings_file(&format!("{path}/{name}"));
             }
-        } else if has_settings_extension(&path) || paths.of_settings.contains(&path) {
-            mounted.add_settings_file(&path);
+        } else if paths.has_settings(path) {
+            mounted.add_settings_file(path);
         }
-        mounted.binds.insert(path, may_exist(&metadata));
+        mounted.binds.insert(path.clone(), may_exist(&metadata));
     }
     mounted
 }

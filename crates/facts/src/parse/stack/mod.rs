@@ -70,12 +70,18 @@ pub fn is_top_key(key: &str) -> bool {
         || ["version", "name", "include"].contains(&key)
 }
 
-/// Whether the whole text is a mapping with services, and nothing but such keys.
-pub fn is_stack(text: &str) -> bool {
-    yaml::parse(text).is_ok_and(|root| {
-        root.get("services").is_some_and(Yaml::is_map)
-            && root.entries().iter().all(|(key, ..)| is_top_key(key))
-    })
+/// Why a text is not a mapping with services, and nothing but such keys. `None` if it is one.
+pub fn stack_error(text: &str) -> Option<ParseError> {
+    let root = match yaml::parse(text) {
+        Ok(root) => root,
+        Err(error) => return Some(error),
+    };
+    let mut entries = root.entries().iter();
+    match entries.find(|(key, ..)| !is_top_key(key)) {
+        Some((_, line, _)) => Some(error_on_line(*line, "a stack has no such key")),
+        None if root.get("services").is_some_and(Yaml::is_map) => None,
+        None => Some(error_on_line(root.line, "it has no services")),
+    }
 }
 
 /// The files of one stack as one tree, with what was noticed on the way.

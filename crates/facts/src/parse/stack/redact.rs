@@ -14,7 +14,7 @@ use super::rewrite::{Level, rewrite_values};
 use super::yaml::{normalise_whitespace, parse as parse_yaml};
 use crate::compose::stack::{SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET};
 use std::borrow::Cow;
-use swarm_redaction::{is_secret, redact as redact_text};
+use swarm_redaction::{Secrets, is_secret, redact as redact_text};
 
 /// The compose file without the secrets in it. Keys, lists and line numbers stay as they are.
 ///
@@ -32,15 +32,40 @@ pub fn redact_in_shell<'a>(text: &'a str, is_set: &dyn Fn(&str) -> bool) -> Cow<
 }
 
 fn clean_yaml<'a>(text: &'a str, is_set: IsSet<'_>) -> Cow<'a, str> {
-    let value = |levels: &[Level], value: &str| redact_value(levels.last(), value, is_set);
+    let mut secrets = Secrets::default();
+    let value = |levels: &[Level], value: &str| {
+        let clean = redact_value(levels.last(), value, is_set)?;
+        secrets.add_removed(value, &clean);
+        Some(clean)
+    };
     let comment = |comment: &str| redact_text(comment).into_owned();
     let without_cut_secrets = cut::without_secrets(text);
     let without_properties = mask_properties(&without_cut_secrets, Anchors::Unused);
     match rewrite_values(&without_properties, value, comment) {
         Some(clean) if clean == text => Cow::Borrowed(text),
-        Some(clean) => Cow::Owned(clean.into_owned()),
+        Some(clean) => Cow::Owned(without_repetitions(&clean, secrets)),
         None => redact_by_line(text),
     }
+}
+
+/// Masks the secrets where another value repeats them. One that is also a key or a part of an image is a name, and stays.
+fn without_repetitions(text: &str, mut secrets: Secrets) -> String {
+    if !secrets.are_in(text) {
+        return text.to_owned();
+    }
+
+    let mut names = String::new();
+    let note_names = |levels: &[Level], value: &str| {
+        let keys = Vec::from_iter(levels.iter().filter_map(Level::current_key));
+        let image = (keys.last() == Some(&"image")).then_some(value);
+        names.extend(keys.into_iter().chain(image).flat_map(|name| [name, " "]));
+        None
+    };
+    rewrite_values(text, note_names, str::to_owned);
+    secrets.forget_those_in(&names);
+
+    let mask = |_: &[Level], value: &str| secrets.are_in(value).then(|| secrets.mask(value));
+    rewrite_values(text, mask, str::to_owned).map_or_else(|| secrets.mask(text), Cow::into_owned)
 }
 
 /// Redacts a list item that only the earlier items show to be a secret, such as a password after `redis-cli` and `-a`.

@@ -17,8 +17,9 @@ const MAX_DEPTH: usize = 200;
 const TOO_DEEP: &str = "it has more than 200 levels of lists and mappings";
 /// The parser's error for its own limit, which it may meet first.
 const RECURSION_ERROR: &str = "recursion limit exceeded";
-/// The most corrections that [`normalise_whitespace`] makes.
-const MAX_CORRECTIONS: usize = 256;
+/// The most lines that [`normalise_whitespace`] corrects, and how often it tries each.
+const MAX_CORRECTED_LINES: usize = 256;
+const MAX_TRIES_PER_LINE: usize = 16;
 /// The tags that Compose gives a meaning.
 const COMPOSE_TAGS: [&str; 2] = ["reset", "override"];
 /// The parser numbers anchors from 1, and gives this number to a value without one.
@@ -28,9 +29,6 @@ const INDENTATION_ERRORS: [&str; 2] = [
     "invalid indentation",
     "invalid indentation in flow construct",
 ];
-
-/// The parser's error for a tab after a colon, which docker accepts.
-const TAB_AFTER_COLON_ERROR: &str = "':' must be followed by a valid YAML whitespace";
 
 /// A value and the line it begins on.
 #[derive(Clone, Debug, PartialEq)]
@@ -215,34 +213,34 @@ impl OpenCollection {
     }
 }
 
-/// Corrects the whitespace that docker accepts but our parser rejects: a tab after a colon, and a line between brackets that is
-/// not indented enough, such as a `]` below the key of its list.
+/// Indents each line between brackets that docker accepts but our parser finds not indented enough, such as a `]` below the key of its list.
 pub(super) fn normalise_whitespace(text: &str) -> Cow<'_, str> {
-    let mut text = Cow::Borrowed(text);
-    // The parser stops at its first error, so each round corrects one place and parses again.
-    for _ in 0..MAX_CORRECTIONS {
-        let Some(error) = Parser::new_from_str(&text).find_map(Result::err) else {
-            break;
-        };
-        let lines_before = error.marker().line().saturating_sub(1);
-        let start: usize = text
-            .split_inclusive('\n')
-            .take(lines_before)
-            .map(str::len)
-            .sum();
+    correct_whitespace(text).unwrap_or(Cow::Borrowed(text))
+}
 
-        if INDENTATION_ERRORS.contains(&error.info()) {
-            text.to_mut().insert_str(start, "    ");
-        } else if error.info() == TAB_AFTER_COLON_ERROR
-            && let Some(offset) = text[start..].find(":\t")
-        {
-            let colon = start + offset;
-            text.to_mut().replace_range(colon..colon + 2, ": ");
-        } else {
+fn correct_whitespace(text: &str) -> Result<Cow<'_, str>, ParseError> {
+    let mut text = Cow::Borrowed(text);
+    let mut tries = BTreeMap::<usize, usize>::new();
+    // The parser stops at its first error, so each round corrects one place and parses again.
+    while let Some(error) = Parser::new_from_str(&text).find_map(Result::err) {
+        let line = error.marker().line();
+        let tries_of_line = tries.entry(line).or_default();
+        *tries_of_line += 1;
+        if *tries_of_line > MAX_TRIES_PER_LINE || !INDENTATION_ERRORS.contains(&error.info()) {
             break;
         }
+        if tries.len() > MAX_CORRECTED_LINES {
+            return Err(limit_on_line(
+                saturate_to_u32(line),
+                format!("more than {MAX_CORRECTED_LINES} lines between brackets are not indented"),
+            ));
+        }
+
+        let lines_before = text.split_inclusive('\n').take(line.saturating_sub(1));
+        let start = lines_before.map(str::len).sum();
+        text.to_mut().insert_str(start, "    ");
     }
-    text
+    Ok(text)
 }
 
 /// Reads the first document of a text.
@@ -259,7 +257,7 @@ pub(super) fn parse_with_notes(text: &str, notes: &mut Notes) -> Result<Yaml, Pa
     let mut anchors: BTreeMap<usize, Yaml> = BTreeMap::new();
     let mut size = Size::default();
     let mut last_line_checked_for_tab = 0;
-    let text = normalise_whitespace(text);
+    let text = correct_whitespace(text)?;
     let lines: Vec<&str> = text.lines().collect();
 
     for event in Parser::new_from_str(&text) {
