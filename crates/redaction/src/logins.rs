@@ -131,7 +131,7 @@ pub(super) fn positional_password(cursor: &Cursor<'_>) -> Option<Range<usize>> {
         Some(next_shell_word(text, user.end))
     } else if rest.starts_with("password ") && follows_program(text, pos, "mysqladmin") {
         Some(next_shell_word(text, pos + "password ".len()))
-    } else if rest.starts_with("echo ") {
+    } else if rest.starts_with("echo ") || rest.starts_with("printf ") {
         piped_password(text, pos)
     } else if rest.starts_with("htpasswd ") {
         htpasswd_password(text, pos)
@@ -142,14 +142,18 @@ pub(super) fn positional_password(cursor: &Cursor<'_>) -> Option<Range<usize>> {
 
 /// Finds the value in `echo value | docker login --password-stdin` or `| docker secret create`, unless it is a variable.
 fn piped_password(text: &str, pos: usize) -> Option<Range<usize>> {
-    let (_, after) = split_off_command(&text[pos..])?;
-    let takes_secret =
-        after.starts_with('|') && (after.contains("-stdin") || after.contains("secret create"));
-    let mut value = next_shell_word(text, pos + "echo ".len());
-    if &text[value.clone()] == "-n" {
-        value = next_shell_word(text, value.end);
+    let near = &text[pos..text.floor_char_boundary(pos + REACH)];
+    let (command, after) = near.lines().next()?.split_once('|')?;
+    let next_command = after.split([';', '&']).next()?;
+    if command.contains([';', '&'])
+        || !(next_command.contains("-stdin") || next_command.contains("secret create"))
+    {
+        return None;
     }
-    (takes_secret && !text[value.clone()].starts_with('$')).then_some(value)
+
+    let command = command.trim_end_matches([' ', '"', '\'', '\\']);
+    let start = command.rfind([' ', '"', '\''])? + 1;
+    (!command.contains('$')).then_some(pos + start..pos + command.len())
 }
 
 /// With `-b`, the last argument of `htpasswd` is the password.

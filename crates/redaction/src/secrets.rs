@@ -80,6 +80,11 @@ impl Secrets {
             .retain(|value| is_distinctive(value) || !is_forgotten(value));
     }
 
+    /// Forgets all values but those that `is_kept` selects.
+    pub fn retain(&mut self, is_kept: impl Fn(&str) -> bool) {
+        self.0.texts_mut().retain(|value| is_kept(value));
+    }
+
     /// Whether a text contains any of the secrets.
     pub fn are_in(&self, text: &str) -> bool {
         !self.0.places(text).is_empty()

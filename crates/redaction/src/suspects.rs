@@ -34,6 +34,7 @@ const TRIGGERS: &[&str] = &[
     "-p",
     "-user",
     "echo ",
+    "printf ",
     "add_user ",
 ];
 

@@ -368,3 +368,39 @@ fn last_words_without_a_time_are_not_ended_by_a_log_beside_them() {
         expect_of("paste.txt", text, 1, "read-only");
     }
 }
+
+#[test]
+fn the_output_of_other_commands_is_no_settings() {
+    let start = format!(
+        "$ cat > a.yml <<EOF\n{STACK}EOF\n$ cat a.yml\n{}root@a:~# ls\n",
+        STACK.trim_end()
+    );
+    for output in [
+        "$ getent hosts tasks.api\n10.0.1.5 tasks.api\n",
+        "$ ip route\ndefault via 10.1.0.1 dev eth0\n10.1.0.1 dev eth0 scope link\n",
+        "$ firewall-cmd --list-all\npublic\n  services: cockpit ssh\n",
+        "$ tail a.log\n{\"ts\":1.5,\"request\":{\"tls\":{}}}\n",
+    ] {
+        expect_of("paste.txt", start.clone() + output, 0, "No fault found");
+    }
+}
+
+#[test]
+fn a_word_that_is_also_a_password_keeps_its_meaning() {
+    let with = |settings: &str| {
+        format!("{STACK}    environment:\n      - DB_PASSWORD=shopfloor\n{settings}")
+    };
+    expect_of(
+        "stack.yml",
+        with("    env_file: shopfloor.env\n"),
+        1,
+        "shopfloor.env",
+    );
+    for settings in [
+        "      - USER=${U:-minioadmin}\n      - ROOT_PASSWORD=${P:-minioadmin}\n",
+        "      - TOKEN_TTL=720h0m0s\n    stop_grace_period: 720h0m0s\n",
+        "      - USER=${shopfloor_user:-app}\n",
+    ] {
+        expect_of("stack.yml", with(settings), 0, "No fault found");
+    }
+}

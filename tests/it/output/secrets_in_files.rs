@@ -112,7 +112,7 @@ fn a_rule_cuts_a_value_only_after_it_is_masked() {
 fn a_password_that_another_key_of_a_stack_repeats_is_masked() {
     for secret in ["Larch5Meadow", "larchmeadow"] {
         let stack = format!(
-            "services:\n  a:\n    image: a:1\n    environment:\n      DB_PASSWORD: {secret}\n    deploy:\n      mode: {secret}\n"
+            "services:\n  a:\n    image: a:1\n    environment:\n      DB_PASSWORD: {secret}\n    deploy:\n      mode: {secret} # {secret}\n"
         );
         assert_hidden("stack.yml", &stack, "stack/malformed", secret);
     }
@@ -123,7 +123,8 @@ fn a_secret_is_masked_however_many_others_a_text_names() {
     let others = String::from_iter((0..5_000).map(|it| format!("A_TOKEN=plum{it}tart\n")));
     for named in [
         "DB_PASSWORD=Hazel7Brook",
-        "$ echo -n Hazel7Brook | docker secret create db -",
+        "$ echo -n \"Hazel7Brook\" | docker secret create db -",
+        "$ printf '%s' Hazel7Brook | docker secret create db -",
     ] {
         let text = format!(
             "{others}{named}\n{}bind source path does not exist: /srv/Hazel7Brook\n",

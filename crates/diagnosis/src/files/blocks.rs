@@ -14,6 +14,8 @@ const MAX_BLOCKS: usize = 32;
 const MAX_FENCE_SHIFT: usize = 3;
 /// What follows a bare `#`, if that is a prompt.
 const ROOT_COMMANDS: [&str; 5] = ["cat ", "sudo ", "docker", "systemctl ", "journalctl "];
+/// What ends the lines after `cat <<EOF`.
+const END_OF_INPUT: &str = "EOF";
 const ADVICE: &str = "put the settings alone between two lines of ```, or into a file of their own";
 
 /// What a text holds beside its messages.
@@ -54,7 +56,7 @@ impl Blocks {
         self.leave_unread(format!(
             "line {mark} looks like {}, but line {} does not fit ({why}); if it is other text, {ADVICE}",
             kind.noun(),
-            first + line.saturating_sub(1)
+            first + line.min(text.trim_end().lines().count() as u32).saturating_sub(1)
         ));
     }
 
@@ -65,7 +67,7 @@ impl Blocks {
             ));
             return None;
         }
-        let lines = first..=first + text.lines().count().saturating_sub(1) as u32;
+        let lines = first..=first + text.trim_end().lines().count().saturating_sub(1) as u32;
         self.settings.push(Settings {
             kind,
             bytes: ("\n".repeat(first as usize - 1) + text).into_bytes(),
@@ -101,22 +103,18 @@ struct Block {
     has_comments: Option<bool>,
     /// The first line that settings have.
     mark: Option<(u32, FileKind)>,
+    /// Whether it is the output of `getent`, which has the form of a hosts file.
+    is_lookup: bool,
 }
 
 impl Splitter {
     pub(super) fn add(&mut self, number: u32, line: &str) {
-        // A file without a last line break has the next prompt in its last line.
-        if let Some((before, prompt)) = line.rsplit_once('}')
-            && line.starts_with(['{', '}'])
-            && is_prompt(prompt)
-        {
-            self.add(number, &format!("{before}}}"));
-            self.has_border = true;
-            return self.close();
+        if let Some((before, prompt)) = split_before_prompt(line) {
+            self.add(number, before);
+            return self.cross_border(prompt);
         }
         if self.is_border(line) {
-            self.has_border = true;
-            return self.close();
+            return self.cross_border(line);
         }
         let block = &mut self.block;
         if block.first.is_some() || !line.trim().is_empty() {
@@ -150,6 +148,12 @@ impl Splitter {
         self.found
     }
 
+    fn cross_border(&mut self, border: &str) {
+        self.has_border = true;
+        self.close();
+        self.block.is_lookup = border.contains("getent ");
+    }
+
     /// An indented fence or prompt may be a part of a value. It counts only in a list of Markdown, outside any settings.
     fn is_border(&mut self, line: &str) -> bool {
         let text = line.trim_start();
@@ -165,7 +169,8 @@ impl Splitter {
                     || (is_first_in_fence && rest.ends_with(".json"))
             });
             let is_of_root = is_of_root && self.block.has_comments != Some(true);
-            return indent == self.fence.unwrap_or(0) && (is_of_root || is_prompt(text));
+            return indent == self.fence.unwrap_or(0)
+                && (is_of_root || is_prompt(text) || text == END_OF_INPUT);
         }
         match self.fence {
             Some(open) if indent <= open + MAX_FENCE_SHIFT => self.fence = None,
@@ -177,7 +182,7 @@ impl Splitter {
 
     fn close(&mut self) {
         let block = std::mem::take(&mut self.block);
-        let Some(first) = block.first else {
+        let Some(first) = block.first.filter(|_| !block.is_lookup) else {
             return;
         };
         let is_whole = block.text.len() <= MAX_SETTINGS_BYTES;
@@ -191,6 +196,18 @@ impl Splitter {
             (None, None) => {}
         }
     }
+}
+
+/// A file without a last line break has the next prompt in its last line.
+fn split_before_prompt(line: &str) -> Option<(&str, &str)> {
+    let start = match line.rfind('}') {
+        Some(brace) if line.starts_with(['{', '}']) => brace + 1,
+        _ => line.find("root@")?,
+    };
+    let (before, prompt) = line.split_at(start);
+    let is_joined = before.ends_with(|last: char| !last.is_whitespace() && last != '[')
+        && !before.contains('\x1b');
+    (is_joined && is_prompt(prompt)).then_some((before, prompt))
 }
 
 /// `root@node1:~# cat daemon.json`, `[admin@node1 docker]$`, `node1:~#`, `bash-5.1$`, `$ docker ps`, and those of other shells.

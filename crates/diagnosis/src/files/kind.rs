@@ -174,7 +174,7 @@ pub(super) fn is_hosts_entry(line: &str) -> bool {
     count_names(line).is_some_and(|count| count > 0)
 }
 
-/// The names after the address in a line of hosts. An access log also begins its lines with an address, but has other words.
+/// The names after the address in a line of hosts. An access log and `ip route` also begin their lines with an address, but have other words.
 fn count_names(line: &str) -> Option<usize> {
     let is_name = |word: &str| {
         word.contains(char::is_alphabetic)
@@ -187,6 +187,9 @@ fn count_names(line: &str) -> Option<usize> {
         .take_while(|it| !it.starts_with('#'));
     // An address of IPv6 may name its interface after a percent sign.
     words.next()?.split('%').next()?.parse::<IpAddr>().ok()?;
+    if line.contains(" dev ") {
+        return None;
+    }
     words.try_fold(0, |count, word| {
         is_name(word.split('#').next()?).then_some(count + 1)
     })

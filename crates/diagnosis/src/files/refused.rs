@@ -34,7 +34,11 @@ impl FileKind {
             _ => line.trim_end(),
         };
 
-        if matches!(key_of(line), Some("services" | "image")) {
+        let value = line
+            .split_once(':')
+            .map_or("", |(_, value)| value.trim_start());
+        let opens_mapping = value.is_empty() || value.starts_with(['{', '#']);
+        if key_of(line) == Some("image") || (key_of(line) == Some("services") && opens_mapping) {
             Some(Self::Stack)
         } else if is_nifi_property(line) {
             Some(Self::NifiProperties)
@@ -71,10 +75,11 @@ fn refusal_of_stack(block: &str) -> Refusal<'_> {
     let (line, why) = error.map_or((1, "it is no valid YAML".into()), |it| (it.line, it.what));
 
     let up_to_error = Vec::from_iter(block.lines().take(line as usize));
+    let is_indented = |line: &&str| line.starts_with([' ', '\t']);
+    // Three dots stand for what the user has left out.
     let is_within = up_to_error.iter().any(|it| it.starts_with("services:"))
-        && up_to_error
-            .last()
-            .is_some_and(|it| it.starts_with([' ', '\t']));
+        && up_to_error.last().is_some_and(is_indented)
+        && !block.lines().any(|it| it.trim() == "...");
     let judged = if is_within {
         Judged::All
     } else {
@@ -104,6 +109,11 @@ fn refusal_of_json(block: &str, begins_with_brace: bool) -> Refusal<'_> {
 
 /// Whether a key of JSON in the line is an option of dockerd. dockerd logs its options too, but with a time.
 fn has_option(line: &str) -> bool {
+    if line.starts_with('{')
+        && let Ok(object) = serde_json::from_str::<Map<_, _>>(line)
+    {
+        return !has_time(line) && object.keys().any(|key| is_daemon_option(key));
+    }
     let entries = match line.split_once('{') {
         _ if line.starts_with(['"', '“']) => line,
         Some((_, entries)) if !has_time(line) => entries,

@@ -16,6 +16,7 @@ mod properties;
 mod redact;
 mod refused;
 mod refused_resources;
+mod repeated;
 mod rewrite;
 mod scalar;
 mod schema;

@@ -10,6 +10,7 @@ use super::MARK;
 use super::cut;
 use super::dollars::{IsSet, masked, restore_dollars};
 use super::properties::{Anchors, mask_properties};
+use super::repeated::without_repetitions;
 use super::rewrite::{Level, rewrite_values};
 use super::yaml::{normalise_whitespace, parse as parse_yaml};
 use crate::compose::stack::{SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET};
@@ -46,26 +47,6 @@ fn clean_yaml<'a>(text: &'a str, is_set: IsSet<'_>) -> Cow<'a, str> {
         Some(clean) => Cow::Owned(without_repetitions(&clean, secrets)),
         None => redact_by_line(text),
     }
-}
-
-/// Masks the secrets where another value repeats them. One that is also a key or a part of an image is a name, and stays.
-fn without_repetitions(text: &str, mut secrets: Secrets) -> String {
-    if !secrets.are_in(text) {
-        return text.to_owned();
-    }
-
-    let mut names = String::new();
-    let note_names = |levels: &[Level], value: &str| {
-        let keys = Vec::from_iter(levels.iter().filter_map(Level::current_key));
-        let image = (keys.last() == Some(&"image")).then_some(value);
-        names.extend(keys.into_iter().chain(image).flat_map(|name| [name, " "]));
-        None
-    };
-    rewrite_values(text, note_names, str::to_owned);
-    secrets.forget_those_in(&names);
-
-    let mask = |_: &[Level], value: &str| secrets.are_in(value).then(|| secrets.mask(value));
-    rewrite_values(text, mask, str::to_owned).map_or_else(|| secrets.mask(text), Cow::into_owned)
 }
 
 /// Redacts a list item that only the earlier items show to be a secret, such as a password after `redis-cli` and `-a`.

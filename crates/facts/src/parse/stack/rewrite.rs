@@ -14,7 +14,7 @@ const MAX_ITEMS: usize = 16;
 pub(super) fn rewrite_values(
     text: &str,
     edit_value: impl FnMut(&[Level], &str) -> Option<String>,
-    edit_comment: fn(&str) -> String,
+    edit_comment: impl Fn(&str) -> String + Copy,
 ) -> Option<Cow<'_, str>> {
     let clean = apply_replacements(text, &find_replacements(text, edit_value, edit_comment)?);
     if clean == text {
@@ -74,7 +74,7 @@ impl Level {
 fn find_replacements(
     text: &str,
     mut edit_value: impl FnMut(&[Level], &str) -> Option<String>,
-    edit_comment: fn(&str) -> String,
+    edit_comment: impl Fn(&str) -> String + Copy,
 ) -> Option<Vec<Replacement>> {
     let byte_offset = super::yaml::byte_offsets(text);
     let mut levels: Vec<Level> = Vec::new();
@@ -208,7 +208,7 @@ fn replace_comments(
     text: &str,
     start: usize,
     end: usize,
-    edit_comment: fn(&str) -> String,
+    edit_comment: impl Fn(&str) -> String + Copy,
     replacements: &mut Vec<Replacement>,
 ) {
     let Some(between) = text.get(start..end) else {
