@@ -142,18 +142,24 @@ pub(super) fn positional_password(cursor: &Cursor<'_>) -> Option<Range<usize>> {
 
 /// Finds the value in `echo value | docker login --password-stdin` or `| docker secret create`, unless it is a variable.
 fn piped_password(text: &str, pos: usize) -> Option<Range<usize>> {
-    let near = &text[pos..text.floor_char_boundary(pos + REACH)];
-    let (command, after) = near.lines().next()?.split_once('|')?;
-    let next_command = after.split([';', '&']).next()?;
-    if command.contains([';', '&'])
-        || !(next_command.contains("-stdin") || next_command.contains("secret create"))
-    {
-        return None;
-    }
+    let line = text[pos..text.floor_char_boundary(pos + REACH)]
+        .lines()
+        .next()?;
+    let reader = line.find("-stdin").or_else(|| line.find("secret create"))?;
+    let (command, _) = line[..reader].rsplit_once('|')?;
 
-    let command = command.trim_end_matches([' ', '"', '\'', '\\']);
-    let start = command.rfind([' ', '"', '\''])? + 1;
-    (!command.contains('$')).then_some(pos + start..pos + command.len())
+    let (_, mut arguments) = command.split_once(' ')?;
+    for option in ["-n ", "%s ", "'%s' ", "\"%s\" "] {
+        arguments = arguments.strip_prefix(option).unwrap_or(arguments);
+    }
+    let unquoted = arguments.trim_start_matches([' ', '"', '\'', '\\']);
+    let is_quoted = unquoted.len() < arguments.trim_start().len();
+    let is_variable = unquoted.starts_with('$') && !arguments.starts_with('\'');
+    let is_other_command = !is_quoted && unquoted.contains([';', '&']);
+
+    let start = pos + command.len() - unquoted.len();
+    let value = unquoted.trim_end_matches([' ', '"', '\'', '\\']);
+    (!is_variable && !is_other_command).then_some(start..start + value.len())
 }
 
 /// With `-b`, the last argument of `htpasswd` is the password.

@@ -404,3 +404,19 @@ fn a_word_that_is_also_a_password_keeps_its_meaning() {
         expect_of("stack.yml", with(settings), 0, "No fault found");
     }
 }
+
+#[test]
+fn a_part_of_a_file_is_neither_blamed_nor_passed() {
+    for part in [
+        "$ grep cluster nifi.properties\nnifi.cluster.is.node=true\n",
+        "$ cat prod.yml\nservices:\n  web:\n    ports: ['80:80']\n",
+        "$ cat daemon.json\n{\n  \"mtu\": 1400,\n  ...\n}\n",
+        "$ echo '{\"log-opts\": {\"max-file\": 3}}' > daemon.json\n",
+        "$ git diff\n+  \"live-restore\": true\n",
+    ] {
+        let text = format!("{part}$ cat a.yml\n{}[root@a ~]# ", STACK.trim_end());
+        expect_of("paste.txt", text, 3, "Incomplete");
+    }
+    let coloured = "$ jq . daemon.json\n{\n  \x1b[34;1m\"live-restore\"\x1b[0m: true\n}\n";
+    expect_of("paste.txt", coloured, 1, "engine/live-restore");
+}

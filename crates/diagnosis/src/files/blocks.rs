@@ -31,9 +31,7 @@ pub(super) struct Blocks {
 impl Blocks {
     /// `first` is the number of the text's first line.
     fn add_parsed(&mut self, kind: FileKind, first: u32, text: &str) {
-        let is_second_stack =
-            kind == FileKind::Stack && self.settings.iter().any(|it| it.kind == kind);
-        if is_second_stack && !text.contains("image") {
+        if kind == FileKind::Stack && !text.contains("image") {
             return self.leave_unread(format!(
                 "the stack from line {first} on has no image; if it overrides another, save both and name them to preflight"
             ));
@@ -48,7 +46,10 @@ impl Blocks {
             return;
         }
         let Refusal { line, why, judged } = kind.refusal(text);
+        // Three dots stand for what the user has left out.
+        let is_shortened = text.lines().any(|it| it.trim() == "...");
         match judged {
+            _ if is_shortened => {}
             Judged::Nothing => {}
             Judged::All => drop(self.add(kind, first, text)),
             Judged::Object(object) => self.add_parsed(kind, first, object),
@@ -105,16 +106,19 @@ struct Block {
     mark: Option<(u32, FileKind)>,
     /// Whether it is the output of `getent`, which has the form of a hosts file.
     is_lookup: bool,
+    /// Whether it is the output of `grep`, so that a missing setting may only have been left out.
+    is_excerpt: bool,
 }
 
 impl Splitter {
     pub(super) fn add(&mut self, number: u32, line: &str) {
+        let line = &*without_colours(line);
         if let Some((before, prompt)) = split_before_prompt(line) {
             self.add(number, before);
-            return self.cross_border(prompt);
+            return self.cross_border(number, prompt);
         }
         if self.is_border(line) {
-            return self.cross_border(line);
+            return self.cross_border(number, line);
         }
         let block = &mut self.block;
         if block.first.is_some() || !line.trim().is_empty() {
@@ -148,10 +152,15 @@ impl Splitter {
         self.found
     }
 
-    fn cross_border(&mut self, border: &str) {
+    fn cross_border(&mut self, number: u32, border: &str) {
         self.has_border = true;
         self.close();
         self.block.is_lookup = border.contains("getent ");
+        self.block.is_excerpt = border.contains("grep ");
+        if FileKind::marked_by(border) == Some(FileKind::DaemonJson) {
+            let reason = format!("the command in line {number} has options of dockerd; {ADVICE}");
+            self.found.leave_unread(reason);
+        }
     }
 
     /// An indented fence or prompt may be a part of a value. It counts only in a list of Markdown, outside any settings.
@@ -187,6 +196,10 @@ impl Splitter {
         };
         let is_whole = block.text.len() <= MAX_SETTINGS_BYTES;
         match (is_whole.then(|| FileKind::parsed(&block.text)).flatten(), block.mark) {
+            (_, Some((mark, kind))) if block.is_excerpt => self.found.leave_unread(format!(
+                "line {mark} is only a part of {}, which grep has selected; pass the whole file",
+                kind.noun()
+            )),
             (Some(kind), _) => self.found.add_parsed(kind, first, &block.text),
             (None, Some((mark, kind))) if is_whole => self.found.add_refused(kind, first, mark, &block.text),
             (None, Some((mark, kind))) => self.found.leave_unread(format!(
@@ -202,11 +215,10 @@ impl Splitter {
 fn split_before_prompt(line: &str) -> Option<(&str, &str)> {
     let start = match line.rfind('}') {
         Some(brace) if line.starts_with(['{', '}']) => brace + 1,
-        _ => line.find("root@")?,
+        _ => line.find("[root@").or_else(|| line.find("root@"))?,
     };
     let (before, prompt) = line.split_at(start);
-    let is_joined = before.ends_with(|last: char| !last.is_whitespace() && last != '[')
-        && !before.contains('\x1b');
+    let is_joined = before.ends_with(|last: char| !last.is_whitespace());
     (is_joined && is_prompt(prompt)).then_some((before, prompt))
 }
 
@@ -217,7 +229,5 @@ fn is_prompt(line: &str) -> bool {
             r"^(?:\([a-z0-9_.-]+\) )?(?:\[?[A-Za-z0-9_.-]+@[A-Za-z0-9_.-]+(?:[: ][^ =]*?)?\]? ?[$#%>]|[A-Za-z0-9_.-]+:[~/][^ ]*[$#](?: |$)|(?:ba|z)?sh-[0-9.]+[$#]|(?:[~/][^ ]* [$#]|\$)(?: |$)|PS (?:[A-Z]:|/)[^>]*>|[A-Za-z0-9_.-]+:[^ ]+ [a-z0-9_.-]+\$ |[^ ]+@[^ ]+ MINGW|\[?[A-Za-z0-9_.@-]+@[A-Za-z0-9_.-]+[: ][^=|]{0,80}[$#](?: |$)|[A-Z]:\\[^ ]*>|[➜❯])",
         )
     });
-    PROMPT
-        .as_ref()
-        .is_ok_and(|prompt| prompt.is_match(&without_colours(line)))
+    PROMPT.as_ref().is_ok_and(|prompt| prompt.is_match(line))
 }

@@ -27,9 +27,9 @@ pub(super) enum Judged<'a> {
 impl FileKind {
     /// The kind of settings that have such a line.
     pub(super) fn marked_by(line: &str) -> Option<Self> {
-        // Markdown quotes with `>`, and `cat -n` numbers its lines.
-        let line = line.trim_start_matches(['>', ' ', '\t']);
-        let line = match line.split_once('\t') {
+        // Markdown quotes with `>`, a diff marks new lines with `+`, and `cat -n` and `grep -n` number theirs.
+        let line = line.trim_start_matches(['>', '+', ' ', '\t']);
+        let line = match line.split_once(['\t', ':']) {
             Some((number, rest)) if number.parse::<u32>().is_ok() => rest.trim(),
             _ => line.trim_end(),
         };
@@ -76,10 +76,8 @@ fn refusal_of_stack(block: &str) -> Refusal<'_> {
 
     let up_to_error = Vec::from_iter(block.lines().take(line as usize));
     let is_indented = |line: &&str| line.starts_with([' ', '\t']);
-    // Three dots stand for what the user has left out.
     let is_within = up_to_error.iter().any(|it| it.starts_with("services:"))
-        && up_to_error.last().is_some_and(is_indented)
-        && !block.lines().any(|it| it.trim() == "...");
+        && up_to_error.last().is_some_and(is_indented);
     let judged = if is_within {
         Judged::All
     } else {

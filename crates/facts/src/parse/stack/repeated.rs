@@ -7,8 +7,10 @@ use swarm_redaction::Secrets;
 
 /// A shorter value is in other values by chance.
 const MIN_LENGTH: usize = 8;
-/// The keys whose values name something outside the file.
-const NAMING_KEYS: [&str; 4] = ["image", "file", "env_file", "volumes"];
+/// The keys whose values name a file or an object.
+const NAMING_KEYS: [&str; 7] = [
+    "image", "file", "env_file", "volumes", "secrets", "configs", "networks",
+];
 
 pub(super) fn without_repetitions(text: &str, mut secrets: Secrets) -> String {
     // `TOKEN_LIFETIME` has the name of a secret, and a duration as its value.
