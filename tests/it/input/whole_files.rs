@@ -342,6 +342,7 @@ fn a_fenced_block_is_what_all_of_it_says() {
             "stack/malformed",
         ),
         ("{\n  \"mtu\": 1400,\n}\n", "daemon-json-malformed"),
+        ("{\n  'live-restore': false\n}\n", "daemon-json-malformed"),
     ] {
         expect_of("paste.md", fenced(block), 1, check);
     }
@@ -371,12 +372,9 @@ fn last_words_without_a_time_are_not_ended_by_a_log_beside_them() {
 
 #[test]
 fn the_output_of_other_commands_is_no_settings() {
-    let start = format!(
-        "$ cat > a.yml <<EOF\n{STACK}EOF\n$ cat a.yml\n{}root@a:~# ls\n",
-        STACK.trim_end()
-    );
+    let start =
+        format!("$ cat > a.yml <<EOF\n{STACK}    command: scp a root@b:/srv/${{A:-a}}\nEOF\n");
     for output in [
-        "$ getent hosts tasks.api\n10.0.1.5 tasks.api\n",
         "$ ip route\ndefault via 10.1.0.1 dev eth0\n10.1.0.1 dev eth0 scope link\n",
         "$ firewall-cmd --list-all\npublic\n  services: cockpit ssh\n",
         "$ tail a.log\n{\"ts\":1.5,\"request\":{\"tls\":{}}}\n",
@@ -412,9 +410,13 @@ fn a_part_of_a_file_is_neither_blamed_nor_passed() {
         "$ cat prod.yml\nservices:\n  web:\n    ports: ['80:80']\n",
         "$ cat daemon.json\n{\n  \"mtu\": 1400,\n  ...\n}\n",
         "$ echo '{\"log-opts\": {\"max-file\": 3}}' > daemon.json\n",
+        "$ getent hosts tasks.api\n10.0.1.5 tasks.api\n",
+        "$ cat b.yml\nservices:\n  web:\n    image: web:1ubuntu@a:~$ ls\n",
+        "$ cat b.yml\nservices:\n  web:\n    image: web:1[root@a ~]# ls\n",
+        "$ cat b.yml\nservices:\n  a:\n    image: a:1\n---\nservices: 1\n",
         "$ git diff\n+  \"live-restore\": true\n",
     ] {
-        let text = format!("{part}$ cat a.yml\n{}[root@a ~]# ", STACK.trim_end());
+        let text = format!("{part}$ cat a.yml\n{STACK}");
         expect_of("paste.txt", text, 3, "Incomplete");
     }
     let coloured = "$ jq . daemon.json\n{\n  \x1b[34;1m\"live-restore\"\x1b[0m: true\n}\n";

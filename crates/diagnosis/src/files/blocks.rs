@@ -16,6 +16,7 @@ const MAX_FENCE_SHIFT: usize = 3;
 const ROOT_COMMANDS: [&str; 5] = ["cat ", "sudo ", "docker", "systemctl ", "journalctl "];
 /// What ends the lines after `cat <<EOF`.
 const END_OF_INPUT: &str = "EOF";
+const SELECTING_COMMANDS: [&str; 4] = ["grep ", "head ", "tail ", "getent "];
 const ADVICE: &str = "put the settings alone between two lines of ```, or into a file of their own";
 
 /// What a text holds beside its messages.
@@ -31,7 +32,7 @@ pub(super) struct Blocks {
 impl Blocks {
     /// `first` is the number of the text's first line.
     fn add_parsed(&mut self, kind: FileKind, first: u32, text: &str) {
-        if kind == FileKind::Stack && !text.contains("image") {
+        if kind == FileKind::Stack && !text.contains("image:") && !text.contains("image\"") {
             return self.leave_unread(format!(
                 "the stack from line {first} on has no image; if it overrides another, save both and name them to preflight"
             ));
@@ -46,10 +47,7 @@ impl Blocks {
             return;
         }
         let Refusal { line, why, judged } = kind.refusal(text);
-        // Three dots stand for what the user has left out.
-        let is_shortened = text.lines().any(|it| it.trim() == "...");
         match judged {
-            _ if is_shortened => {}
             Judged::Nothing => {}
             Judged::All => drop(self.add(kind, first, text)),
             Judged::Object(object) => self.add_parsed(kind, first, object),
@@ -104,9 +102,7 @@ struct Block {
     has_comments: Option<bool>,
     /// The first line that settings have.
     mark: Option<(u32, FileKind)>,
-    /// Whether it is the output of `getent`, which has the form of a hosts file.
-    is_lookup: bool,
-    /// Whether it is the output of `grep`, so that a missing setting may only have been left out.
+    /// Whether it is the output of a command that selects lines.
     is_excerpt: bool,
 }
 
@@ -155,8 +151,7 @@ impl Splitter {
     fn cross_border(&mut self, number: u32, border: &str) {
         self.has_border = true;
         self.close();
-        self.block.is_lookup = border.contains("getent ");
-        self.block.is_excerpt = border.contains("grep ");
+        self.block.is_excerpt = SELECTING_COMMANDS.iter().any(|it| border.contains(it));
         if FileKind::marked_by(border) == Some(FileKind::DaemonJson) {
             let reason = format!("the command in line {number} has options of dockerd; {ADVICE}");
             self.found.leave_unread(reason);
@@ -191,13 +186,13 @@ impl Splitter {
 
     fn close(&mut self) {
         let block = std::mem::take(&mut self.block);
-        let Some(first) = block.first.filter(|_| !block.is_lookup) else {
+        let Some(first) = block.first else {
             return;
         };
         let is_whole = block.text.len() <= MAX_SETTINGS_BYTES;
         match (is_whole.then(|| FileKind::parsed(&block.text)).flatten(), block.mark) {
-            (_, Some((mark, kind))) if block.is_excerpt => self.found.leave_unread(format!(
-                "line {mark} is only a part of {}, which grep has selected; pass the whole file",
+            (_, Some((mark, kind))) if block.is_excerpt || is_not_one_file(&block.text) => self.found.leave_unread(format!(
+                "line {mark} looks like {}, but its block is only a part of a file, or more than one; pass each whole file",
                 kind.noun()
             )),
             (Some(kind), _) => self.found.add_parsed(kind, first, &block.text),
@@ -211,15 +206,21 @@ impl Splitter {
     }
 }
 
-/// A file without a last line break has the next prompt in its last line.
+/// A file of JSON without a last line break has the next prompt after its brace.
 fn split_before_prompt(line: &str) -> Option<(&str, &str)> {
-    let start = match line.rfind('}') {
-        Some(brace) if line.starts_with(['{', '}']) => brace + 1,
-        _ => line.find("[root@").or_else(|| line.find("root@"))?,
-    };
-    let (before, prompt) = line.split_at(start);
-    let is_joined = before.ends_with(|last: char| !last.is_whitespace());
-    (is_joined && is_prompt(prompt)).then_some((before, prompt))
+    let brace = line.starts_with(['{', '}']).then(|| line.rfind('}'))??;
+    Some(line.split_at(brace + 1)).filter(|(_, prompt)| is_prompt(prompt))
+}
+
+/// Whether a block has three dots for lines that were left out, a second document of YAML, `# cat`, which may be a prompt or a
+/// comment, or a prompt in the last line of a file.
+fn is_not_one_file(block: &str) -> bool {
+    static SIGN: LazyLock<Result<Regex, regex::Error>> = LazyLock::new(|| {
+        Regex::new(
+            r"(?m)^[ #\[-]*\.\.\.|: \.\.\.$|^ .*\n+---\n+[a-z]|^# cat |[^ \n] +[^ \n]+@[A-Za-z0-9.-]+(?::[~/][^ \n]*| [^ \n]+\])[$#](?: |$)",
+        )
+    });
+    SIGN.as_ref().is_ok_and(|sign| sign.is_match(block))
 }
 
 /// `root@node1:~# cat daemon.json`, `[admin@node1 docker]$`, `node1:~#`, `bash-5.1$`, `$ docker ps`, and those of other shells.

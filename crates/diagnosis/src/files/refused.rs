@@ -112,6 +112,15 @@ fn has_option(line: &str) -> bool {
     {
         return !has_time(line) && object.keys().any(|key| is_daemon_option(key));
     }
+    // The quotes or the colon may be wrong. Other programs have `debug` too, but no `live-restore`.
+    let first_word = line
+        .split([' ', ':'])
+        .next()
+        .unwrap_or_default()
+        .trim_matches(['"', '\'']);
+    if first_word.contains('-') && is_daemon_option(first_word) {
+        return true;
+    }
     let entries = match line.split_once('{') {
         _ if line.starts_with(['"', '“']) => line,
         Some((_, entries)) if !has_time(line) => entries,
