@@ -5,14 +5,49 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use swarm_diagnosis::judge::{Diagnosis, Sighting};
 use swarm_diagnosis::policy::Policy;
+use swarm_model::tasks::state::PROBATION;
 use swarm_model::{Finding, Severity};
 use swarm_terminal::error::ExpectedError;
-use swarm_terminal::exit::ExitCode;
+use swarm_terminal::exit::{ExitCode, FailOn};
 use swarm_terminal::{Console, MessageKind};
 use tokio::time::sleep;
 
 /// The pause between two runs of `--wait`.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a plain run looks again at tasks that have just started.
+const PROBATION_ROUNDS: u32 = 3;
+
+/// Examines once, and again while the run would pass on tasks that have had no time to crash.
+pub(crate) async fn outlast_probation(
+    examine: impl AsyncFn() -> Result<Diagnosis, ExpectedError>,
+    policy: &Policy,
+    console: &Console,
+) -> Result<Diagnosis, ExpectedError> {
+    let find_young = |diagnosis: &Diagnosis| {
+        let passes = diagnosis.exit_code(FailOn::Error, policy.allow_unknown) == ExitCode::Healthy;
+        let young = diagnosis
+            .awaited()
+            .find(|vital| passes && vital.is_on_probation)?;
+        Some(young.evidence.clone())
+    };
+
+    let mut diagnosis = examine().await?;
+    if let Some(why) = find_young(&diagnosis) {
+        let limit = PROBATION.as_secs();
+        console.say(
+            MessageKind::Plain,
+            &format!("Waiting up to {limit} s: {why}"),
+        );
+    }
+    for _ in 0..PROBATION_ROUNDS {
+        if find_young(&diagnosis).is_none() {
+            break;
+        }
+        sleep(PROBATION.unsigned_abs() / PROBATION_ROUNDS).await;
+        diagnosis = examine().await?;
+    }
+    Ok(diagnosis)
+}
 
 /// Repeats the examination until it passes or the time is over, and prints why it waits. Returns the last diagnosis.
 pub async fn wait(

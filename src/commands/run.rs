@@ -1,10 +1,13 @@
 //! `run`: examines this node, all nodes or saved bundles, and prints the report. With `--fix` it hands over to [`super::fix`].
 
 use super::fix::fix_and_report;
-use super::output::{console_beside_report, print_live_report, print_report, print_stats};
+use super::output::{
+    console_beside_report, print_live_report, print_report, print_stats, stderr_console,
+};
 use super::repeat::{examine_until_passed, watch_changes};
 use super::runtime::{block_on, block_on_interruptibly};
-use crate::cli::{Run, RunCommand, Via};
+use crate::cli::{Format, Run, RunCommand, Via};
+use crate::watch::outlast_probation;
 use clap::ValueEnum as _;
 use std::io::{self, IsTerminal as _};
 use std::time::Instant;
@@ -16,7 +19,7 @@ use swarm_facts::Vantage;
 use swarm_fix::{Level, Plan, Scope};
 use swarm_notify::Notifier;
 use swarm_terminal::error::ExpectedError;
-use swarm_terminal::exit::ExitCode;
+use swarm_terminal::exit::{ExitCode, FailOn};
 use swarm_terminal::{Console, MessageKind};
 
 /// What a run does with its findings.
@@ -168,7 +171,14 @@ async fn examine_and_report(
         Ok(diagnosis)
     };
 
-    let diagnosis = examine_until_passed(&examine, policy, run.wait, &run.output).await?;
+    // A monitor asks again soon, and gives up on a slow answer.
+    let is_monitor = matches!(run.output.format, Format::Nagios | Format::Prometheus)
+        || policy.fail_on == FailOn::Never;
+    let diagnosis = if is_repeated || is_monitor || !run.bundle.is_empty() {
+        examine_until_passed(&examine, policy, run.wait, &run.output).await?
+    } else {
+        outlast_probation(&examine, policy, &stderr_console(&run.output)).await?
+    };
 
     let is_about_this_node =
         inquiry.is_about_this_host() && diagnosis.header.vantage == Vantage::Node;

@@ -30,6 +30,7 @@ mod mcp;
 mod members;
 mod merged;
 mod moved;
+mod new_service;
 mod notify;
 mod old_lines;
 mod one_manager;

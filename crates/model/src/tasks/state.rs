@@ -16,7 +16,7 @@ use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_facts::{NodeName, SignedDuration, TaskId, TaskState, Timestamp};
 
 /// How long a new task has to run before it counts. Swarm lists even a program that exits at once as running for a moment.
-const PROBATION: SignedDuration = SignedDuration::from_secs(9);
+pub const PROBATION: SignedDuration = SignedDuration::from_secs(9);
 /// How long swarm may take to create a task, after a service has changed or a task has ended.
 const REACTION_TIME: SignedDuration = SignedDuration::from_secs(5);
 /// A task that lived longer did not fail at its start.

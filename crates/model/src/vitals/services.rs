@@ -38,9 +38,9 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
                     }
                     _ => false,
                 };
-                Vital::new(part, observer.clone(), &tasks.source)
-                    .with_health(health, evidence)
-                    .blocking_if(must_wait)
+                let mut vital = Vital::new(part, observer.clone(), &tasks.source);
+                vital.is_on_probation = state.phase == Phase::JustStarted;
+                vital.with_health(health, evidence).blocking_if(must_wait)
             }
             Err(gap) => Vital::new(part, observer.clone(), &gap.source)
                 .with_health(Health::NotTried, gap.why.to_string()),

@@ -96,6 +96,8 @@ pub struct Vital {
     pub at: Timestamp,
     /// If set, a run cannot pass while this vital is starting or untried. It is not set for a service that only scales up.
     pub is_open: bool,
+    /// A task of this service has only just started, and swarm lists even a program that exits at once as running.
+    pub is_on_probation: bool,
     /// Nothing shows that this is in use, so it appears only if the user asks about it.
     pub is_unused: bool,
     /// The vital is broken only because a program has not opened its port, which it may yet do.
@@ -123,6 +125,7 @@ impl Vital {
             vantage: observer.vantage,
             at: observer.at,
             is_open: false,
+            is_on_probation: false,
             is_unused: false,
             may_recover: false,
             is_in_mesh: false,
