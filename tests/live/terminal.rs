@@ -177,14 +177,25 @@ services:
 
     let shell = |script: &str| node.shell(script, &[]).unwrap();
     let file = || String::from_utf8(node.read_file("/srv/stack.yml").unwrap()).unwrap();
-    let answered = || {
+    let answered = |names_file: bool| {
         shell(
             "until swarm-doctor run -o short | grep -q 'crash-loop.*SMTP_HOST=VALUE'; do sleep 1; done",
         );
-        let mut session =
-            Session::running(node, "swarm-doctor fix crash-loop --stack /srv/stack.yml");
+        let option = if names_file {
+            "--stack /srv/stack.yml"
+        } else {
+            ""
+        };
+        let mut session = Session::running(
+            node,
+            &format!("cd /srv; swarm-doctor fix crash-loop {option}"),
+        );
         session.sees("Value of SMTP_HOST");
         session.types("localhost\n");
+        if !names_file {
+            session.sees("Add the change of shop_mail to /srv/stack.yml too?");
+            session.types("y\n");
+        }
         session.sees("SMTP_HOST: (none)");
         session.sees("Apply this fix");
         session
@@ -192,13 +203,13 @@ services:
     node.write_file("/srv/stack.yml", STACK).unwrap();
     shell("docker stack deploy --resolve-image never -c /srv/stack.yml shop");
 
-    let mut late = answered();
+    let mut late = answered(true);
     shell("docker service update -d --label-add team=mail shop_mail");
     late.decides("shop_mail");
     late.sees("was changed by another program");
     assert_eq!((late.exit_code(), file()), (Some(5), STACK.to_owned()));
 
-    let mut yes = answered();
+    let mut yes = answered(false);
     yes.decides("shop_mail");
     yes.sees("Fixed 1");
     yes.exit_code();

@@ -164,6 +164,11 @@ impl PlanForecast {
         Ok(Self::new([(&context.here, preview)], &facts))
     }
 
+    pub(crate) fn with(mut self, losses: impl IntoIterator<Item = Loss>) -> Self {
+        self.forecast.add_all(losses);
+        self
+    }
+
     /// Leaves out the losses of a kind that the user has accepted in other words.
     pub(crate) fn without(mut self, kind: LossKind) -> Self {
         self.forecast.losses.retain(|loss| loss.kind != kind);

@@ -219,7 +219,12 @@ async fn forecast(
     let preview = Preview::of_undo(record, receipts, context).await?;
     let subject = Problem::of_receipt(record).subject;
     let forecast = PlanForecast::of_this_host(&preview, context).await?;
-    Ok(forecast.tolerating_old_problem(|name| is_fixed_object(name, &subject, &preview)))
+    let reruns = operations_to_revert(record)
+        .into_iter()
+        .filter_map(Operation::rerun_by_undo);
+    Ok(forecast
+        .tolerating_old_problem(|name| is_fixed_object(name, &subject, &preview))
+        .with(reruns))
 }
 
 /// Whether the fix was about this service or container, or has changed it.

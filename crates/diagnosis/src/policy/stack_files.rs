@@ -11,6 +11,15 @@ use swarm_os::input;
 const MAX_FILES: usize = 64;
 
 impl Policy {
+    /// The files that may be stack files.
+    #[doc(hidden)]
+    pub fn stack_paths(&self) -> Vec<PathBuf> {
+        self.stack_places
+            .iter()
+            .flat_map(|place| files_at(place))
+            .collect()
+    }
+
     pub(crate) fn stack_files(&self) -> StackFiles {
         let places = self.stack_places.clone();
         StackFiles::new(move || {

@@ -5,7 +5,7 @@ use super::{
     agree, apply, engine_info, forecast, freshness, is_unwritable, on_this_host,
     recover_interrupted, show_plan,
 };
-use crate::api::{swarm_state, text};
+use crate::api::{items, swarm_state, text};
 use crate::context::FixContext;
 use crate::decision::{Approved, ConsentTerms, Permission, Purpose};
 use crate::error::{Expected, FixError, Result};
@@ -14,12 +14,14 @@ use crate::lock::StateLock;
 use crate::ops::{PlannedOperations, STATE_COPY_DIR};
 use crate::raft::{Log, SavedManager, damaged, node_key};
 use futures_util::future::LocalBoxFuture;
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Seek as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use swarm_facts::swarm::RaftLog;
 use swarm_forecast::LossKind;
+use swarm_model::phrase::join_names;
 use swarm_options::{Backup, Level};
 use swarm_os::sha256;
 use swarm_terminal::error::ExpectedError;
@@ -151,7 +153,31 @@ async fn save_to(
         MessageKind::Plain,
         &format!("The backup holds the keys and secrets of the swarm. {advice}"),
     );
+    let services = if is_up_to_date {
+        context.get("/services").await.ok()
+    } else {
+        None
+    };
+    console.say(
+        MessageKind::Plain,
+        &describe_left_out(&services.unwrap_or_default()),
+    );
     Ok(exit)
+}
+
+/// Names the volumes of these services, whose data is on the nodes and in no backup of the swarm.
+fn describe_left_out(services: &serde_json::Value) -> String {
+    let mounts = items(services)
+        .flat_map(|it| items(&it["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"]));
+    let volumes = mounts.filter(|mount| mount["Type"] == "volume");
+    let names = BTreeSet::from_iter(volumes.filter_map(|mount| mount["Source"].as_str()));
+    if names.is_empty() {
+        return "It has no images, and no data of volumes or folders.".into();
+    }
+    format!(
+        "It has no images, and no data of volumes or folders. Back up {} separately.",
+        join_names(&Vec::from_iter(names))
+    )
 }
 
 async fn read_node_id(live_state: &Path, context: &FixContext<'_>) -> Expected<String> {

@@ -1,14 +1,15 @@
-//! Writes the changes of services to the file of `--stack`, but only if that file defines their stack.
+//! Writes the changes of services to the file of `--stack`, or to one in the current folder, but only if that file defines their stack.
 
 use super::proposal::Proposal;
 use super::{Conversation, Reply};
 use crate::lasting::RevertReason;
 use crate::node_changes::NodeChanges;
 use crate::ops::PlannedOperations;
-use crate::session::StackFile;
+use crate::session::{Mode, StackFile};
 use crate::spec::Owner;
 use crate::spec::diff::ServiceDiff;
 use crate::stack_file::Origin;
+use std::io::IsTerminal as _;
 use swarm_examine::fleet::Reach;
 
 impl Conversation<'_> {
@@ -32,7 +33,8 @@ impl Conversation<'_> {
             };
             self.mask_secrets(expiry.lines.iter_mut());
 
-            let Some(file) = &self.session.stack_file else {
+            let offered = self.offer_file(&diff).await?;
+            let Some(file) = self.session.stack_file.as_ref().or(offered.as_ref()) else {
                 proposal
                     .expiries
                     .extend((!diff.only_protects).then_some(expiry));
@@ -47,6 +49,45 @@ impl Conversation<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Without `--stack`, asks about the one file in the current folder that defines the service and can take the change.
+    async fn offer_file(&self, diff: &ServiceDiff) -> Reply<Option<StackFile>> {
+        let session = self.session;
+        let may_ask = !session.permission.yes
+            && matches!(session.mode, Mode::Live)
+            && std::io::stdin().is_terminal();
+        let (Owner::Stack { name, .. }, None, true) = (&diff.owner, &session.stack_file, may_ask)
+        else {
+            return Ok(None);
+        };
+
+        let fits = |file: &StackFile| {
+            let origin = Origin::find(&file.path, &file.text, self.swarm.snapshot.services.items());
+            let mut trial = PlannedOperations::default();
+            origin == Origin::Known(name.clone())
+                && trial
+                    .write_stack_file(&file.path, diff, self.context)
+                    .is_ok()
+        };
+        let paths = session.policy.stack_paths();
+        let files = paths
+            .iter()
+            .filter(|path| path.is_file())
+            .flat_map(|path| StackFile::read(path));
+        let Ok([file]) = <[StackFile; 1]>::try_from(Vec::from_iter(files.filter(fits))) else {
+            return Ok(None);
+        };
+
+        let question = format!(
+            "Add the change of {} to {} too?",
+            diff.service,
+            file.path.display()
+        );
+        let is_wanted = self
+            .says_yes(&question, "Type y to see that edit in the plan")
+            .await?;
+        Ok(is_wanted.then_some(file))
     }
 
     fn add_stack_edit(&self, proposal: &mut Proposal, file: &StackFile, diff: ServiceDiff) {

@@ -4,6 +4,7 @@ use super::{Operation, ingress, service};
 use crate::context::FixContext;
 use crate::error::Result;
 use std::collections::BTreeSet;
+use swarm_forecast::{Loss, LossKind};
 
 /// Fails if a service or a file has changed in a way that would stop the undo halfway.
 ///
@@ -47,6 +48,18 @@ pub(crate) async fn check_undo(operations: &[&Operation], context: &FixContext<'
         }
     }
     Ok(())
+}
+
+impl Operation {
+    /// Swarm runs a job again at each update, and an undo is one.
+    pub(crate) fn rerun_by_undo(&self) -> Option<Loss> {
+        let Self::Service(edit) = self else {
+            return None;
+        };
+        let summary = format!("{} is a job, and does its work again", edit.name);
+        edit.job
+            .then(|| Loss::new(LossKind::Rerun, &edit.name, summary))
+    }
 }
 
 /// Describes the side effects that undoing these operations has on services.
