@@ -35,7 +35,8 @@ pub(super) fn execute(
     let catalogue = info::load_catalogue(folders)?;
     let errors = catalogue.errors;
     if text == "-" {
-        return explain_file(Path::new(text), catalogue);
+        // A pipe brings a message, as the argument does.
+        return explain_file(Path::new(text), catalogue).map(|_| ExitCode::Healthy);
     }
 
     // One word is first tried as a check. The error is kept, because it has the most useful suggestion if the word turns out
@@ -85,7 +86,7 @@ fn looks_like_path(text: &str) -> bool {
     is_one_word(text) && (text.starts_with(['/', '.']) || extension == "log" || extension == "txt")
 }
 
-/// Explains the errors in a file. Settings get the report of `run FILE` instead, but the exit code is still 0.
+/// Explains the errors in a file. Settings get the report of `run FILE` instead. The exit code is that of `run FILE`.
 fn explain_file(path: &Path, catalogue: Catalogue) -> Result<ExitCode, ExpectedError> {
     let policy = Policy {
         catalogue,
@@ -93,8 +94,14 @@ fn explain_file(path: &Path, catalogue: Catalogue) -> Result<ExitCode, ExpectedE
     };
     let file = user_file::read(path, &policy)?;
     let judged = super::block_on(user_file::judge(path, &file, &policy))?;
+    let code = judged
+        .diagnosis
+        .as_ref()
+        .map_or(ExitCode::Usage, |diagnosis| {
+            diagnosis.exit_code(policy.fail_on, policy.allow_unknown)
+        });
     if let Some(explained) = judged.explained {
-        return print_explanation(explained);
+        return print_explanation(explained).map(|_| code);
     }
 
     let page = Page {
@@ -106,7 +113,8 @@ fn explain_file(path: &Path, catalogue: Catalogue) -> Result<ExitCode, ExpectedE
             .diagnosis
             .iter()
             .try_for_each(|diagnosis| Human { page }.render(diagnosis, out))
-    })
+    })?;
+    Ok(code)
 }
 
 fn print_explanation(mut explained: Explained) -> Result<ExitCode, ExpectedError> {

@@ -54,7 +54,7 @@ use swarm_facts::stack::{Compose, Kind, Stack, StackService, Surroundings, Varia
 use swarm_facts::{Gap, GapReason, Sourced};
 use swarm_model::apps::stack_app::{self, Member, quote_stack_line, stack_file_names};
 use swarm_model::workloads::{Rule, Workload};
-use swarm_model::{BuiltIn, CheckContext, CheckResult, Findings, Severity, Subject};
+use swarm_model::{BuiltIn, CheckContext, CheckResult, Findings, Subject};
 
 /// The check of the keys that a deploy drops.
 pub static OPTION_IGNORED: &swarm_model::Meta = &option_ignored::CHECK.meta;
@@ -191,16 +191,6 @@ fn configuration_gap(member: &Member<'_>, stack: &Sourced<Stack>) -> Option<Gap>
 /// Whether the files are checked alone, away from the host that deploys them.
 fn is_offline(stack: &Stack) -> bool {
     surroundings(stack).is_ok_and(|known| known.offline)
-}
-
-/// The severity of a mistake that docker deploys, and that the program may survive.
-/// Offline it is only a warning, so that a CI gate passes.
-fn severity_if_deployable(stack: &Stack) -> Severity {
-    if is_offline(stack) {
-        Severity::Warning
-    } else {
-        Severity::Error
-    }
 }
 
 /// What the host knows about the variables, paths and resources that the stack names.

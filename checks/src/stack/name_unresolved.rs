@@ -1,6 +1,6 @@
 use super::{
-    file_and_line, known_members, network_keys, parsed_compose, quote_stack_line,
-    severity_if_deployable, subject_of,
+    file_and_line, is_offline, known_members, network_keys, parsed_compose, quote_stack_line,
+    subject_of,
 };
 use std::collections::BTreeMap;
 use swarm_facts::Sourced;
@@ -126,9 +126,10 @@ fn check_configured_hosts(
     finding.remedy(remedy);
     // On an external network, a service of another stack may have the name.
     if !has_only_stack_networks(service, compose) {
-        finding
-            .confidence(Confidence::Medium)
-            .severity(severity_if_deployable(stack));
+        finding.confidence(Confidence::Medium);
+        if is_offline(stack) {
+            finding.severity(swarm_model::Severity::Warning);
+        }
     }
 }
 

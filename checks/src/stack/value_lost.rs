@@ -1,6 +1,5 @@
 use super::{
-    describe_line, file_and_line, parsed_compose, quote_stack_line, severity_if_deployable,
-    stack_file_names, subject_of,
+    describe_line, file_and_line, parsed_compose, quote_stack_line, stack_file_names, subject_of,
 };
 use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::Sourced;
@@ -202,7 +201,6 @@ fn check_health_check_form(stack: &Sourced<Stack>, service: &StackService, out: 
         summary,
         quote_stack_line(stack, first_word.line),
     )
-    .severity(severity_if_deployable(stack))
     .remedy(edit!(
         "stack/health-check-form",
         &file_and_line(stack, first_word.line),
@@ -229,7 +227,6 @@ fn check_space_in_name(stack: &Sourced<Stack>, service: &StackService, out: &mut
         summary,
         quote_stack_line(stack, setting.line),
     )
-    .severity(severity_if_deployable(stack))
     .remedy(edit!(
         "stack/correct-environment",
         &file_and_line(stack, setting.line),
@@ -266,7 +263,6 @@ fn check_secret_paths(stack: &Sourced<Stack>, service: &StackService, out: &mut 
         summary,
         quote_stack_line(stack, setting.line),
     )
-    .severity(severity_if_deployable(stack))
     .remedy(remedy);
 }
 
@@ -324,7 +320,6 @@ fn check_swallowed(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings
             summary,
             quote_stack_line(stack, key.line),
         )
-        .severity(severity_if_deployable(stack))
         .remedy(edit!(
             "stack/correct-setting",
             &file_and_line(stack, key.line),
@@ -355,13 +350,11 @@ fn check_colon_entries(stack: &Sourced<Stack>, service: &StackService, out: &mut
     let summary = format!(
         "{name} does not get the variable {first:?}{more}: a list entry needs NAME=value, not a colon"
     );
-    let finding = out
-        .report(
-            subject_of(service),
-            summary,
-            quote_stack_line(stack, setting.line),
-        )
-        .severity(severity_if_deployable(stack));
+    let finding = out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, setting.line),
+    );
     for (_, other) in lost
         .iter()
         .filter(|(entry, _)| *entry != first)

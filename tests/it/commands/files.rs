@@ -70,7 +70,7 @@ fn each_kind_is_recognised_by_its_content() {
             fs::write(folder.path().join("nifi.properties"), mounted).unwrap();
             expect(folder.path(), &["run", "copy.txt"], code, words);
         }
-        expect(folder.path(), &["explain", "copy.txt"], 0, words);
+        expect(folder.path(), &["explain", "copy.txt"], code, words);
     }
 }
 
