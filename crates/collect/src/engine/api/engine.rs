@@ -107,9 +107,28 @@ impl Engine {
 
     /// The JSON answer to a GET, unchanged.
     pub(crate) async fn json(&self, path: &str) -> Result<Vec<u8>, GapReason> {
-        let body = self.body(path).await?;
-        serde_json::from_slice::<IgnoredAny>(&body).map_err(|error| malformed(&error))?;
-        Ok(body)
+        as_json(self.body(path).await?)
+    }
+
+    /// Like [`Self::json`], but the answer may take longer by `extra_time`, which is worked out only if it is late.
+    pub(super) async fn long_json(
+        &self,
+        path: &str,
+        extra_time: impl Future<Output = Duration>,
+    ) -> Result<Vec<u8>, GapReason> {
+        let prefix = path_prefix(self.version);
+        let mut answer = Box::pin(get(&self.transport, &prefix, path));
+        let answer = match tokio::time::timeout(self.deadline, &mut answer).await {
+            Ok(answer) => answer,
+            Err(_) => {
+                let extra = extra_time.await;
+                let after_ms = millis(self.deadline + extra);
+                tokio::time::timeout(extra, answer)
+                    .await
+                    .unwrap_or(Err(GapReason::TimedOut { after_ms }))
+            }
+        };
+        as_json(answer?.into_success_body()?.to_vec())
     }
 
     /// The body of the answer to a GET, which need not be JSON.
@@ -478,6 +497,11 @@ async fn with_timeout<T>(
             after_ms: millis(deadline),
         }),
     }
+}
+
+fn as_json(body: Vec<u8>) -> Result<Vec<u8>, GapReason> {
+    serde_json::from_slice::<IgnoredAny>(&body).map_err(|error| malformed(&error))?;
+    Ok(body)
 }
 
 fn malformed(error: &serde_json::Error) -> GapReason {

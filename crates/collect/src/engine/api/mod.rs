@@ -16,6 +16,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
+use std::time::Duration;
 use swarm_facts::bundle::ArtifactStatus;
 use swarm_facts::engine::Ping;
 use swarm_facts::network::Network;
@@ -135,9 +136,32 @@ pub(crate) async fn collect_services(session: &Session) -> Vec<Artifact> {
     }]
 }
 
-/// All tasks, including those that ended.
+/// All tasks, including those that ended. The answer may take a further millisecond for each replica.
 pub(crate) async fn collect_tasks(session: &Session) -> Vec<Artifact> {
-    vec![get_from_manager::<artifact::Tasks>(session, "/tasks", "managers list tasks").await]
+    // A manager that has listed a large swarm does not hang, and needs time for its tasks.
+    let extra_time = async {
+        let services = session.fact::<artifact::Services>().await.items().iter();
+        let replicas: u64 = services
+            .map(|service| service.replicas.unwrap_or(1).min(1 << 20))
+            .sum();
+        let left =
+            (session.options.deadline * 5 / 6).saturating_sub(session.options.request_deadline);
+        left.min(Duration::from_millis(replicas))
+    };
+    let answer = async {
+        ensure_manager(session, "managers list tasks").await?;
+        session
+            .engine()
+            .await?
+            .long_json("/tasks", extra_time)
+            .await
+    };
+
+    let place = ArtifactLocation::of::<artifact::Tasks>("GET /tasks");
+    vec![match answer.await {
+        Ok(body) => place.collected(body),
+        Err(why) => place.unavailable(why),
+    }]
 }
 
 #[derive(Deserialize)]

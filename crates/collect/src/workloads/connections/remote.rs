@@ -29,8 +29,10 @@ use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{GapReason, NodeId, SignedDuration, TaskState, Timestamp, artifact};
 
-/// The most services that are read; those whose task is the newest come first.
+/// The most services that are read, unless more have just been deployed or were asked about. The newest tasks come first.
 const MAX_SERVICES: usize = 32;
+/// A younger task may be a part of a release that is being judged.
+const MAX_RELEASE_AGE: SignedDuration = SignedDuration::from_mins(15);
 
 /// The most configs of a service that are read.
 const MAX_CONFIGS: usize = 8;
@@ -107,21 +109,24 @@ pub(super) async fn read_clients(
         extra_replicas.extend(remote.take(super::MAX_REPLICAS - 1));
     }
 
+    let is_wanted = |task: &&Task| {
+        let is_new = task
+            .since
+            .is_some_and(|since| session.taken.duration_since(since) < MAX_RELEASE_AGE);
+        is_new || session.is_in_focus(&services[&task.service].name)
+    };
     best_tasks.sort_by_cached_key(|task| {
         let service = services[&task.service];
         let publishes_ports = !service.ports.is_empty();
-        Reverse((
-            session.is_in_focus(&service.name),
-            publishes_ports,
-            task.since,
-        ))
+        Reverse((is_wanted(task), publishes_ports, task.since))
     });
 
+    let wanted = best_tasks.partition_point(is_wanted);
     let mut reads = Vec::new();
     for task in best_tasks
         .into_iter()
         .chain(extra_replicas)
-        .take(MAX_SERVICES)
+        .take(MAX_SERVICES.max(wanted))
     {
         let is_here = task.node.as_ref() == this_node;
         reads.push(read_client(
@@ -133,7 +138,11 @@ pub(super) async fn read_clients(
             is_here,
         ));
     }
-    join_all(reads).await.into_iter().flatten().collect()
+    crate::join_at_most(MAX_SERVICES, reads)
+        .await
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 /// Lists the tasks on ready nodes whose output is worth reading. They are grouped by service, with the most relevant task first.

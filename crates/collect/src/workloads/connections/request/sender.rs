@@ -228,7 +228,7 @@ impl<'s> Sender<'s> {
 
         let began = Instant::now();
         let deadline = began + occasion.front_limit();
-        let may_leave_swarm = occasion == Occasion::Typed && !self.session.options.swarm_only;
+        let may_leave_swarm = !occasion.is_discovered() && !self.session.options.swarm_only;
         let outside = if may_leave_swarm {
             public::untried_addresses(host_addrs, entrance.addr)
         } else {
