@@ -32,6 +32,7 @@ impl Latest {
         loop {
             let outcome = examine().await.map(Rc::new);
             self.result.send_replace(Some((Instant::now(), outcome)));
+            swarm_os::memory::release_freed();
             tokio::time::sleep(self.interval).await;
         }
     }

@@ -3,7 +3,7 @@
 
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use swarm_facts::{SignedDuration, Timestamp};
 use swarm_fuzz::Mutator;
 use swarm_harness::isolated;
@@ -105,6 +105,10 @@ pub(crate) fn cost(command: &[&str], wanted: &str) -> (f64, f64) {
     (figures[0] + figures[1], figures[2])
 }
 
+pub(crate) fn measured_doctor() -> PathBuf {
+    std::env::var_os("SWARM_DOCTOR_MEASURE").map_or_else(swarm_harness::built_doctor, Into::into)
+}
+
 pub(crate) fn median(figures: impl Iterator<Item = f64>) -> f64 {
     let mut figures: Vec<f64> = figures.collect();
     figures.sort_by(f64::total_cmp);
@@ -114,8 +118,7 @@ pub(crate) fn median(figures: impl Iterator<Item = f64>) -> f64 {
 #[test]
 #[ignore = "a benchmark"]
 fn beside_ripgrep() {
-    let doctor = std::env::var_os("SWARM_DOCTOR_MEASURE")
-        .map_or_else(swarm_harness::built_doctor, Into::into);
+    let doctor = measured_doctor();
     let doctor = doctor.to_str().unwrap();
     let root = tempfile::tempdir().unwrap();
     std::fs::create_dir_all(root.path().join("var/log")).unwrap();

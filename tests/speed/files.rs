@@ -1,14 +1,13 @@
 //! How `run FILE` grows with a log and with a stack: `cargo speed files`. It needs a build, as `busy_log` does.
 
-use crate::busy_log::{ERROR, cost, median, other, routine};
+use crate::busy_log::{ERROR, cost, measured_doctor, median, other, routine};
 use std::path::Path;
 use swarm_fuzz::Mutator;
 
 const RUNS: usize = 3;
 
 fn measure(kind: &str, file: &Path, content: &str, wanted: &str) {
-    let doctor = std::env::var_os("SWARM_DOCTOR_MEASURE")
-        .map_or_else(swarm_harness::built_doctor, Into::into);
+    let doctor = measured_doctor();
     std::fs::write(file, content).unwrap();
     let command = [doctor.to_str().unwrap(), "run", file.to_str().unwrap()];
     let runs = Vec::from_iter((0..RUNS).map(|_| cost(&command, wanted)));

@@ -11,6 +11,7 @@
 mod anonymize;
 mod fit;
 mod folder;
+mod json_list;
 mod merge;
 mod read;
 mod sums;

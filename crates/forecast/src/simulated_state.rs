@@ -19,6 +19,8 @@ pub struct SimulatedState<'a> {
     pub(crate) nodes: Cow<'a, [Node]>,
     /// The services that the plan updates, by name.
     pub(crate) updated: BTreeMap<&'a str, Service>,
+    /// The present services whose tasks the plan may stop or start.
+    affected: Vec<&'a Service>,
 }
 
 /// Why a task stops.
@@ -39,11 +41,50 @@ impl<'a> SimulatedState<'a> {
             plan,
             nodes: Cow::Borrowed(ctx.snapshot.nodes.items()),
             updated: BTreeMap::new(),
+            affected: Vec::new(),
         };
         for (site, impact) in plan {
             simulated.apply(site, impact);
         }
+        simulated.affected = simulated.find_affected();
         simulated
+    }
+
+    /// Each unscheduled service may have a label as its remedy, so a label must not make the forecast go through all tasks.
+    fn find_affected(&self) -> Vec<&'a Service> {
+        // The node list is copied only when the plan edits it.
+        let changes_nodes = matches!(self.nodes, Cow::Owned(_));
+        let only_labels = !self.has_impact(|it| {
+            !matches!(
+                it,
+                Impact::LabelNode { .. } | Impact::UpdateService(_) | Impact::Configure
+            )
+        });
+        let pairs = self
+            .ctx
+            .snapshot
+            .nodes
+            .items()
+            .iter()
+            .zip(self.nodes.iter());
+        let relabelled = Vec::from_iter(
+            pairs.filter(|(before, after)| changes_nodes && before.labels != after.labels),
+        );
+
+        let is_affected = |service: &&Service| {
+            let fits = |node| satisfies_constraints(&service.placement.constraints, node);
+            (changes_nodes && !only_labels)
+                || self.updated.contains_key(service.name.as_str())
+                || (service.replicas != Some(0)
+                    && relabelled
+                        .iter()
+                        .any(|(before, after)| fits(before) != fits(after)))
+        };
+        self.ctx
+            .known_services()
+            .iter()
+            .filter(is_affected)
+            .collect()
     }
 
     fn apply(&mut self, site: &Site<'_>, impact: &'a Impact) {
@@ -206,10 +247,7 @@ impl<'a> SimulatedState<'a> {
 
     /// The service of this name, as it is before the plan.
     pub(crate) fn present_service(&self, name: &str) -> Option<&'a Service> {
-        self.ctx
-            .known_services()
-            .iter()
-            .find(|service| service.name == name)
+        self.ctx.service_named(name)
     }
 
     pub(crate) fn service_after<'s>(&'s self, service: &'s Service) -> &'s Service {
@@ -227,11 +265,7 @@ impl<'a> SimulatedState<'a> {
 
     /// The present services whose tasks the plan may stop or start.
     pub(crate) fn affected_services(&self) -> impl Iterator<Item = &'a Service> {
-        // The node list is copied only when the plan edits it.
-        let changes_nodes = matches!(self.nodes, Cow::Owned(_));
-        self.ctx.known_services().iter().filter(move |service| {
-            changes_nodes || self.updated.contains_key(service.name.as_str())
-        })
+        self.affected.iter().copied()
     }
 
     /// The nodes that can get a task of the service afterwards.

@@ -8,6 +8,7 @@ pub mod atomic_file;
 pub mod container;
 pub mod error_chain;
 pub mod input;
+pub mod memory;
 pub mod name_service;
 pub mod proc_table;
 pub mod process_group;

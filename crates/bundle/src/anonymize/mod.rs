@@ -10,11 +10,13 @@ mod hosts;
 mod names;
 mod replacer;
 
+use crate::json_list;
 use crate::withhold::{
     changed_groups, drop_unused_lines, keep_matched_words, note_changes, public_names,
 };
 use addresses::Addresses;
 use names::Names;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use swarm_facts::artifact::{self, Artifact as _};
 use swarm_facts::bundle::{ArtifactStatus, Bundle};
@@ -124,10 +126,22 @@ impl Pseudonyms {
             return self.anonymize_bytes(content);
         }
 
+        let is_long_list = [artifact::Services::PATH, artifact::Tasks::PATH].contains(&name);
+        if is_long_list && let Some(items) = json_list::items::<IgnoredAny>(content) {
+            return json_list::joined(
+                items
+                    .into_iter()
+                    .map(|(_, item)| self.anonymize_value(item)),
+            );
+        }
+        self.anonymize_value(content)
+    }
+
+    fn anonymize_value(&self, content: &[u8]) -> Vec<u8> {
         match serde_json::from_slice::<Value>(content) {
             Ok(mut value) => {
                 self.anonymize_json(&mut value, None);
-                serde_json::to_vec_pretty(&value).unwrap_or_else(|_| self.anonymize_bytes(content))
+                serde_json::to_vec(&value).unwrap_or_else(|_| self.anonymize_bytes(content))
             }
             Err(_) => self.anonymize_bytes(content),
         }

@@ -12,6 +12,7 @@ pub(super) use output::{keep_matched_words, public_names};
 pub use results::leave_unknown;
 pub(super) use results::note_changes;
 
+use crate::json_list;
 use std::collections::BTreeSet;
 use swarm_facts::app::PROGRAMS;
 use swarm_facts::artifact::{self, Artifact as _};
@@ -83,21 +84,37 @@ pub(super) fn changed_groups(old: &Bundle, new: &Bundle) -> BTreeSet<FactGroup> 
 
 /// Returns the words that [`withheld`] would remove from this bundle and its messages.
 pub fn withheld_words(mut bundle: Bundle, snapshot: &Snapshot) -> Withheld {
-    // The task list is by far the largest artifact. It adds only the values of older tasks, which nothing but the error of a task
-    // can quote, so it is skipped if no task has an error.
-    if snapshot
-        .tasks
-        .items()
-        .iter()
-        .all(|task| task.error.is_empty())
-    {
+    // The tasks add only the values of older versions, which nothing but the error of a task on a node can quote.
+    let mut tasks = snapshot.tasks.items().iter();
+    if tasks.all(|task| task.error.is_empty() || task.node.is_none()) {
         bundle.artifacts.remove(artifact::Tasks::PATH);
     }
-
+    keep_one_task_per_version(&mut bundle, snapshot);
     let Values {
         harmless, shown, ..
     } = withhold_values(&mut bundle, snapshot);
     shown.remaining(harmless.withheld().clone())
+}
+
+/// The task list is by far the largest artifact, and the tasks of one version have the same values.
+fn keep_one_task_per_version(bundle: &mut Bundle, snapshot: &Snapshot) {
+    #[derive(serde::Deserialize)]
+    struct Listed<'a> {
+        #[serde(rename = "ID")]
+        id: &'a str,
+    }
+
+    let mut versions = BTreeSet::new();
+    let tasks = snapshot.tasks.items().iter();
+    let first = tasks.filter(|task| versions.insert((&task.service, &task.template)));
+    let ids = BTreeSet::from_iter(first.map(|task| task.id.as_str()));
+    if let Some(list) = bundle.artifacts.get_mut(artifact::Tasks::PATH)
+        && snapshot.tasks.peek().is_some()
+        && let Some(tasks) = json_list::items::<Listed<'_>>(list)
+    {
+        let kept = tasks.into_iter().filter(|(task, _)| ids.contains(task.id));
+        *list = json_list::joined(kept.map(|(_, text)| text));
+    }
 }
 
 /// Creates the filter that a bundle of this swarm applies to values.
@@ -107,7 +124,9 @@ pub fn harmless(snapshot: &Snapshot) -> Harmless {
 
 /// The names of hosts that stay in the values of a bundle.
 pub(super) fn hosts_in_values(bundle: &Bundle, snapshot: &Snapshot) -> Vec<String> {
-    withhold_values(&mut bundle.clone(), snapshot)
+    let mut bundle = bundle.clone();
+    keep_one_task_per_version(&mut bundle, snapshot);
+    withhold_values(&mut bundle, snapshot)
         .harmless
         .hosts()
         .map(str::to_owned)

@@ -1,7 +1,7 @@
 //! Finds the user-supplied values in JSON artifacts, and reduces them to their harmless parts.
 
 use super::shown::Shown;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use swarm_facts::connection::{Error, has_failure};
 use swarm_facts::json_strings::Editor;
 use swarm_redaction::Harmless;
@@ -51,7 +51,7 @@ pub(super) struct Values {
     /// The strings that stay.
     pub(super) shown: Shown,
     /// A cache of the harmless part of each variable, because the tasks and containers of a service repeat them.
-    harmless_variables: BTreeMap<String, String>,
+    harmless_variables: HashMap<String, String>,
     /// Whether every string of the current artifact is a value, as in daemon.json.
     pub(super) is_every_string_a_value: bool,
     /// The original values that were withheld from the current `ContainerSpec`.
@@ -65,7 +65,7 @@ impl Values {
         Self {
             harmless,
             shown: Shown::default(),
-            harmless_variables: BTreeMap::new(),
+            harmless_variables: HashMap::new(),
             is_every_string_a_value: false,
             withheld_from_spec: Vec::new(),
             variants: BTreeMap::new(),
