@@ -11,7 +11,7 @@ Finds out why a Docker Swarm is broken, and what to do about it.
 Usage: sudo swarm-doctor COMMAND [OPTIONS]
 
 Start here:
-  run        Name the root causes        run --all-nodes
+  run        Name the root causes        run
              Repair them, asking first   run --fix
   why        Follow one URL or service   why https://shop.example/cart
              Judge a deployment          why shop --wait 5m
@@ -29,7 +29,7 @@ No swarm at hand? Try `demo`, and `demo quorum --fix`.
 `COMMAND --help` has its options. `help` has all commands and exit codes.
 ";
 
-/// What `run -h` prints.
+/// What `run --help` prints.
 pub const RUN_OVERVIEW: &str = "\
 Examines this node, and names the root causes. Only --fix changes anything.
 
@@ -37,35 +37,33 @@ Usage: sudo swarm-doctor run [OPTIONS] [CHECK]...
 
 A CHECK is a topic such as ports, an id, or a file such as ./daemon.json.
 
-  --all-nodes         Examine every node of the swarm
-  --api-only          Ask only a manager's API; needs no root
-  --sites             Fail unless each site can be requested
-  --bundle PATH       Examine saved facts instead of this node
-  --fix               Apply the remedies, asking before each one
-  -y, --yes           With --fix, apply the safe ones without asking
-  --dry-run           Show what --fix would do
-  -v, --verbose       Show all evidence and every check
-  -o FORMAT           human, short, json, junit, sarif, markdown, html, ...
-  --wait DURATION     Retry until the run passes, such as --wait 2m
-  --fail-on SEVERITY  error (the default), warning or never
-  --checks DIR        Also run the rules in this folder
+  --all-nodes          Examine every node of the swarm
+  -H ssh://USER@NODE   Examine that node instead of this one
+  --bundle PATH        Examine saved facts instead of this node
+  --fix                Apply the remedies, asking before each one
+  --force-new-cluster  With --fix, recover a swarm that has no leader
+  -y, --yes            With --fix, apply the safe ones without asking
+  --dry-run            Show what --fix would do
+  -v, --verbose        Show all evidence and every check
+  -o, --output FORMAT  human, short, json, jsonl, junit, sarif, github,
+                       markdown, html, prometheus or nagios
+  --wait DURATION      Retry until the run passes, such as --wait 2m
+  --fail-on SEVERITY   error (the default), warning or never
+  --checks DIR         Also run the rules in this folder
 
 Exits with 0 if all is well, 1 for an error, and 3 if a check is incomplete.
-`run --help` has all options.
+`swarm-doctor help run` has all options.
 ";
 
-/// Makes `--help` and `run -h` print one screen. clap's override would also replace the full pages of `help` and `run --help`,
+/// Makes `--help` and `run --help` print one screen. clap's override would also replace the full pages of `help` and `help run`,
 /// so it is set only if the arguments may ask for a short page.
-pub(super) fn with_overviews(mut parser: clap::Command, arguments: &[OsString]) -> clap::Command {
-    let contains = |wanted: &str| arguments.iter().any(|argument| argument == wanted);
-
-    if contains("-h") || contains("--help") {
-        parser = parser.override_help(OVERVIEW);
-    }
-    if contains("-h") {
-        parser = parser.mut_subcommand("run", |run| run.override_help(RUN_OVERVIEW));
+pub(super) fn with_overviews(parser: clap::Command, arguments: &[OsString]) -> clap::Command {
+    if !arguments.iter().any(|it| it == "-h" || it == "--help") {
+        return parser;
     }
     parser
+        .override_help(OVERVIEW)
+        .mut_subcommand("run", |run| run.override_help(RUN_OVERVIEW))
 }
 
 /// Commands of other tools, each with its counterpart here.
@@ -155,7 +153,7 @@ mod tests {
         assert!(
             RUN_OVERVIEW.lines().count() < 24 && RUN_OVERVIEW.lines().all(|line| line.len() <= 80)
         );
-        let whole = crate::cli::Cli::try_parse_from(["swarm-doctor", "run", "--help"])
+        let whole = crate::cli::Cli::try_parse_from(["swarm-doctor", "help", "run"])
             .unwrap_err()
             .to_string();
         for option in RUN_OVERVIEW

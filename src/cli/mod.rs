@@ -400,14 +400,15 @@ pub fn help_pages() -> String {
     cli.build();
 
     let mut pages = format!(
-        "$ swarm-doctor --help\n{OVERVIEW}\n$ swarm-doctor help\n{}",
+        "$ swarm-doctor --help\n{OVERVIEW}\n$ swarm-doctor run --help\n{}\n$ swarm-doctor help\n{}",
+        help::RUN_OVERVIEW,
         cli.render_long_help()
     );
     for command in cli.get_subcommands() {
         let name = command.get_name();
         if name != "help" && !command.is_hide_set() {
             let page = command.clone().term_width(100).render_long_help();
-            pages.push_str(&format!("\n$ swarm-doctor {name} --help\n{page}"));
+            pages.push_str(&format!("\n$ swarm-doctor help {name}\n{page}"));
         }
     }
 

@@ -8,11 +8,11 @@ pub fn interface(doctor: Doctor<'_>) -> Result<Interface> {
     let mut lines = Interface::new();
     let mut commands = vec![Vec::<String>::new()];
     while let Some(command) = commands.pop() {
-        let words: Vec<&str> = command
-            .iter()
-            .map(String::as_str)
-            .chain([if command.is_empty() { "help" } else { "--help" }])
-            .collect();
+        let words = Vec::from_iter(
+            ["help"]
+                .into_iter()
+                .chain(command.iter().map(String::as_str)),
+        );
         let help = doctor(&words)?;
         ensure!(help.success(), "{words:?} failed: {}", help.stderr);
         for name in subcommands(&help.stdout) {
