@@ -81,7 +81,7 @@ impl Turn {
         }
     }
 
-    /// Shuffles the long tests, and takes each one that still fits.
+    /// Shuffles the long tests, and takes each one that still fits, but only one story of each trouble.
     pub(crate) fn of_commit(commit: Commit, stories: &[String]) -> Self {
         let mut tests = long_tests::all(stories);
         fastrand::Rng::with_seed(commit.0).shuffle(&mut tests);
@@ -152,7 +152,11 @@ impl Turn {
 fn fits(test: &LongTest, chosen: &[LongTest]) -> bool {
     let together = || chosen.iter().chain([test]);
     let live_tests = together().filter(|test| test.kind == Kind::Live);
-    cost(together()) <= BUDGET && cost(live_tests) <= LIVE_BUDGET
+    let trouble = |story: &LongTest| story.name.split("::").next().map(str::to_owned);
+    let repeats_trouble = chosen.iter().any(|other| {
+        [other.kind, test.kind] == [Kind::Story; 2] && trouble(other) == trouble(test)
+    });
+    !repeats_trouble && cost(together()) <= BUDGET && cost(live_tests) <= LIVE_BUDGET
 }
 
 fn cost<'a>(tests: impl IntoIterator<Item = &'a LongTest>) -> Duration {
