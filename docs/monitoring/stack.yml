@@ -1,6 +1,6 @@
 # `swarm-doctor serve` on port 9787 of every node:
 #
-#   IMAGE=registry.example/swarm-doctor:1.3.0 docker stack deploy -c stack.yml doctor
+#   IMAGE=registry.example/swarm-doctor:2.0.0 docker stack deploy -c stack.yml doctor
 #
 # A service cannot see the processes of its host (moby#24862), so each task starts a container that can, and passes signals on to it.
 # That container is root on its node.
@@ -20,7 +20,7 @@ services:
         docker rm --force swarm-doctor-serve 2>/dev/null
         export SWARM_DOCTOR_TOKEN="$$(cat /run/secrets/doctor_token 2>/dev/null || head -c 24 /dev/urandom | base64)"
         exec docker run --rm --name swarm-doctor-serve --privileged --pid host --network host --env SWARM_DOCTOR_TOKEN \
-          ${IMAGE:-swarm-doctor:1.3.0} serve --address 0.0.0.0:9787
+          ${IMAGE:-swarm-doctor:2.0.0} serve --address 0.0.0.0:9787
     volumes:
       - /var/run/docker.sock:/var/run/docker.sock
     networks: [host]
