@@ -2,6 +2,7 @@
 
 use crate::judge::Outcome;
 use std::collections::BTreeMap;
+use std::io::{self, IsTerminal as _};
 use std::time::{Duration, Instant};
 use swarm_diagnosis::judge::{Diagnosis, Sighting};
 use swarm_diagnosis::policy::Policy;
@@ -32,7 +33,8 @@ pub(crate) async fn outlast_probation(
     };
 
     let mut diagnosis = examine().await?;
-    if let Some(why) = find_young(&diagnosis) {
+    // cron would mail this line.
+    if let Some(why) = find_young(&diagnosis).filter(|_| io::stderr().is_terminal()) {
         let limit = PROBATION.as_secs();
         console.say(
             MessageKind::Plain,
