@@ -1,7 +1,7 @@
 use super::firewall::arp::report_dropped_arp;
 use super::firewall::blocked::report_blocked;
 use super::firewall::logged::report_logged;
-use super::firewall::required_flow::{joining_flows, required_flows};
+use super::firewall::required_flow::{flows_after_join, joining_flows, required_flows};
 use swarm_facts::Host;
 use swarm_facts::swarm::LocalState;
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject};
@@ -26,12 +26,13 @@ check! {
     /// If a rule depends on more than the packet itself, such as a rate limit or a dynamic set, the result is unknown. The
     /// exception is when overlay packets to all other nodes are lost. The rule is then reported, although the loss may have
     /// another cause.
+    /// Before a join, the swarm may use another port than 4789 for its overlays, which only its members know.
     ///
     /// Source: Docker docs "Open protocols and ports between the hosts"; Linux `net/netfilter/nf_tables_core.c`.
     "host/firewall-drops-swarm": Error, "the firewall of the node blocks swarm traffic";
     healthy "the firewall of the node passes all swarm traffic";
     needs Firewall, Probes, Neighbours, Info, SwarmState, Interfaces, Routes, Nodes, Networks, Overlays, Certificates, EngineLog,
-        Services;
+        Services, Join;
     explains Firewall, ManagerPort, GossipPort, DataPort, Encryption;
     it infers;
     for each Host: run
@@ -61,8 +62,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         report_dropped_arp(host, ctx, out)?;
     }
 
-    // Dropped ARP and blocked ports are separate findings. A host outside a swarm requires no flows, so nothing is reported for it.
-    let flows = required_flows(ctx.snapshot, host)?;
+    // Dropped ARP and blocked ports are separate findings. A host outside a swarm requires flows only if it is about to join.
+    let mut flows = required_flows(ctx.snapshot, host)?;
+    if !may_be_member {
+        flows.extend(flows_after_join(host)?);
+    }
     report_blocked(host, ctx, &flows, Severity::Error, out)?;
     report_blocked_joins(host, ctx, out)
 }

@@ -53,7 +53,7 @@ fn no_rollback_is_offered_once_a_second_update_has_replaced_the_settings_that_wo
             *service["Spec"].pointer_mut(setting).unwrap() = value;
         });
         assert!(
-            !report.contains(COMMAND) && report.contains("Do not roll back"),
+            !report.contains(COMMAND) && report.contains("A rollback may not help"),
             "{setting}: {report}"
         );
     }

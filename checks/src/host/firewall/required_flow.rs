@@ -5,6 +5,7 @@ use std::fmt;
 use std::net::IpAddr;
 use swarm_facts::firewall::{Direction, Flow, Link, Packet};
 use swarm_facts::host::{Interface, Neighbour, Protocol, Route, mac_bytes};
+use swarm_facts::join::Resolution;
 use swarm_facts::link::Peer;
 use swarm_facts::overlay::{DataPlane, Overlay};
 use swarm_facts::swarm::{GOSSIP_PORT, LocalState, MANAGER_PORT, SwarmState, saved_ip};
@@ -173,6 +174,24 @@ pub(in crate::host) fn required_flows(
             overlays,
         ));
     }
+    Ok(flows)
+}
+
+/// The packets that must pass between this host and the manager of `preflight --join`, once it is a worker.
+pub(in crate::host) fn flows_after_join(host: &Host) -> Result<Vec<RequiredFlow>, Gap> {
+    let Ok(Resolution::Resolved(manager)) = host.join.get().map(|join| &join.found) else {
+        return Ok(Vec::new());
+    };
+    let local = LocalEnd::new(host, manager.from)?;
+    let peer = Peer {
+        addr: manager.addr.ip(),
+        name: None,
+        node_id: None,
+        manager_port: Some(manager.addr.port()),
+    };
+
+    let mut flows = control_flows(&local, &peer, None);
+    flows.extend(overlay_flows(&local, &peer, host.data_path_port(), &[]));
     Ok(flows)
 }
 
