@@ -164,13 +164,14 @@ fn a_secret_is_checked_and_never_printed_or_saved() {
 }
 
 #[test]
-fn a_mistake_that_docker_deploys_and_the_program_may_survive_is_a_warning() {
+fn a_lost_variable_is_an_error_and_a_name_that_another_stack_may_have_is_a_warning() {
     let stack = "services:\n  web:\n    image: a:1\n    environment: [DB_HOST=db, 'PORT:80']\n  db:\n    image: b:1\n    \
         networks: [back]\nnetworks:\n  back:\n  default: {external: true, name: proxy}\n";
     let (code, report) = offline(&[("a.yml", stack)], &["--stack", "a.yml"]);
-    assert_eq!(code, Some(0), "{report}");
+    assert_eq!(code, Some(1), "{report}");
     assert!(
-        report.contains("stack/name-unresolved") && report.contains("stack/value-lost"),
+        report.contains("warning · stack/name-unresolved")
+            && report.contains("error · stack/value-lost"),
         "{report}"
     );
 }
