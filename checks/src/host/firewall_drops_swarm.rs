@@ -64,8 +64,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     // Dropped ARP and blocked ports are separate findings. A host outside a swarm requires flows only if it is about to join.
     let mut flows = required_flows(ctx.snapshot, host)?;
-    if !may_be_member {
-        flows.extend(flows_after_join(host)?);
+    if flows.is_empty() {
+        flows = flows_after_join(host)?;
     }
     report_blocked(host, ctx, &flows, Severity::Error, out)?;
     report_blocked_joins(host, ctx, out)

@@ -179,8 +179,10 @@ pub(in crate::host) fn required_flows(
 
 /// The packets that must pass between this host and the manager of `preflight --join`, once it is a worker.
 pub(in crate::host) fn flows_after_join(host: &Host) -> Result<Vec<RequiredFlow>, Gap> {
-    let Ok(Resolution::Resolved(manager)) = host.join.get().map(|join| &join.found) else {
-        return Ok(Vec::new());
+    let manager = match host.join.get().map(|join| &join.found) {
+        Ok(Resolution::Resolved(manager)) => manager,
+        Err(gap) if gap.why.is_inconclusive() => return Err(gap),
+        _ => return Ok(Vec::new()),
     };
     let local = LocalEnd::new(host, manager.from)?;
     let peer = Peer {
