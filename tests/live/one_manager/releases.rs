@@ -95,10 +95,13 @@ fn receipts(set: &Path) -> [String; FAULTS.len()] {
 fn restore_added_rule(set: &Path, node: &Node) {
     let journal = set.join("host").join(RECEIPTS).join(&receipts(set)[1]);
     let journal = fs::read_to_string(journal.join("journal")).unwrap_or_default();
-    let rule = "iptables -I OUTPUT -d 192.0.2.0/24 -p udp --dport 4789 -j ACCEPT";
-    if journal.contains(rule) {
-        node.shell(&format!("{}; {rule}", FAULTS[1].make), &[])
-            .unwrap();
+    // Version 1 opened the port to the subnet, and later ones open it to the other node.
+    for destination in ["192.0.2.0/24", "192.0.2.2"] {
+        let rule = format!("iptables -I OUTPUT -d {destination} -p udp --dport 4789 -j ACCEPT");
+        if journal.contains(&rule) {
+            node.shell(&format!("{}; {rule}", FAULTS[1].make), &[])
+                .unwrap();
+        }
     }
 }
 
