@@ -235,15 +235,9 @@ fn the_category_of_a_rule_that_cannot_be_read_is_no_typo() {
 
 #[test]
 fn settings_above_other_lines_are_never_called_malformed() {
-    expect_of(
-        "paste.txt",
-        "{\"live-restore\": true}\nWhy?\n",
-        1,
-        "engine/live-restore",
-    );
-    for (settings, code) in [(STACK, 2), ("{\n  \"debug\": true\n}\n", 3)] {
+    for settings in [STACK, "{\n  \"debug\": true\n}\n", "{\"mtu\": 1400}\n"] {
         let text = format!("{settings}Is that right?\n");
-        expect_of("paste.txt", text, code, "between two lines of ```");
+        expect_of("paste.txt", text, 2, "between two lines of ```");
     }
     expect_of(
         "paste.txt",
@@ -376,6 +370,8 @@ fn the_output_of_other_commands_is_no_settings() {
         format!("$ cat > a.yml <<EOF\n{STACK}    command: scp a root@b:/srv/${{A:-a}}\nEOF\n");
     for output in [
         "$ ip route\ndefault via 10.1.0.1 dev eth0\n10.1.0.1 dev eth0 scope link\n",
+        "$ fping a b\n10.1.0.1 is alive\n10.1.0.2 is alive\n",
+        "$ ip neigh\n10.1.0.1 dev eth0 FAILED\n10.1.0.2 dev eth0 FAILED\n",
         "$ firewall-cmd --list-all\npublic\n  services: cockpit ssh\n",
         "$ tail a.log\n{\"ts\":1.5,\"request\":{\"tls\":{}}}\n",
     ] {
@@ -421,4 +417,37 @@ fn a_part_of_a_file_is_neither_blamed_nor_passed() {
     }
     let coloured = "$ jq . daemon.json\n{\n  \x1b[34;1m\"live-restore\"\x1b[0m: true\n}\n";
     expect_of("paste.txt", coloured, 1, "engine/live-restore");
+}
+
+#[test]
+fn an_object_with_a_foreign_key_is_judged_only_by_the_name_of_its_file() {
+    let object = "{\n\"log-level\": \"info\",\n\"port\": 80\n}\n";
+    expect_of(
+        "paste",
+        object,
+        2,
+        "line 3 does not fit (dockerd has no such",
+    );
+    expect_of("node1.json", object, 1, "engine/daemon-json-refused");
+    expect_of("package.json", "{\n\"name\": \"shop\"\n}", 2, "is not a");
+}
+
+#[test]
+fn a_fence_keeps_the_text_on_its_line() {
+    for (text, check) in [
+        (
+            "```nifi.web.http.host=localhost\nnifi.web.http.port=8080\n```",
+            "apps/binds-loopback",
+        ),
+        (
+            "Mine:\n```{\n\"live-restore\": true\n}```\nWhy?",
+            "engine/live-restore",
+        ),
+        (
+            "```services:\n  a:\n    image: a:1\n    replica: 2```\nWhy?",
+            "replica",
+        ),
+    ] {
+        expect_of("chat.txt", text, 1, check);
+    }
 }

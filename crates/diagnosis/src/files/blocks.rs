@@ -1,7 +1,7 @@
 //! Finds the settings in a text. The text is split in one pass, at the fences of Markdown and the prompts of a shell.
 
 use super::kind::{FileKind, is_significant};
-use super::refused::{Judged, Refusal, key_of};
+use super::refused::{Refusal, key_of};
 use super::user_file::{MAX_SETTINGS_BYTES, Settings};
 use regex::Regex;
 use std::ops::RangeInclusive;
@@ -46,11 +46,13 @@ impl Blocks {
         if self.unread.len() >= MAX_BLOCKS {
             return;
         }
-        let Refusal { line, why, judged } = kind.refusal(text);
-        match judged {
-            Judged::Nothing => {}
-            Judged::All => drop(self.add(kind, first, text)),
-            Judged::Object(object) => self.add_parsed(kind, first, object),
+        let Refusal {
+            line,
+            why,
+            is_inside,
+        } = kind.refusal(text);
+        if is_inside {
+            self.add(kind, first, text);
         }
         self.leave_unread(format!(
             "line {mark} looks like {}, but line {} does not fit ({why}); if it is other text, {ADVICE}",
@@ -113,9 +115,24 @@ impl Splitter {
             self.add(number, before);
             return self.cross_border(number, prompt);
         }
-        if self.is_border(line) {
-            return self.cross_border(number, line);
+        if let Some(before) = self.fence.and_then(|_| text_before_fence(line)) {
+            self.add_to_block(number, before);
+            self.fence = None;
+            return self.cross_border(number, "");
         }
+        if !self.is_border(line) {
+            return self.add_to_block(number, line);
+        }
+        match self.fence.and_then(|_| text_after_fence(line)) {
+            Some(after) => {
+                self.cross_border(number, "");
+                self.add_to_block(number, after);
+            }
+            None => self.cross_border(number, line),
+        }
+    }
+
+    fn add_to_block(&mut self, number: u32, line: &str) {
         let block = &mut self.block;
         if block.first.is_some() || !line.trim().is_empty() {
             block.first.get_or_insert(number);
@@ -189,12 +206,16 @@ impl Splitter {
         let Some(first) = block.first else {
             return;
         };
-        let is_whole = block.text.len() <= MAX_SETTINGS_BYTES;
-        match (is_whole.then(|| FileKind::parsed(&block.text)).flatten(), block.mark) {
-            (_, Some((mark, kind))) if block.is_excerpt || is_not_one_file(&block.text) => self.found.leave_unread(format!(
+        if let Some((mark, kind)) = block.mark
+            && (block.is_excerpt || is_not_one_file(&block.text))
+        {
+            return self.found.leave_unread(format!(
                 "line {mark} looks like {}, but its block is only a part of a file, or more than one; pass each whole file",
                 kind.noun()
-            )),
+            ));
+        }
+        let is_whole = block.text.len() <= MAX_SETTINGS_BYTES;
+        match (is_whole.then(|| FileKind::parsed(&block.text)).flatten(), block.mark) {
             (Some(kind), _) => self.found.add_parsed(kind, first, &block.text),
             (None, Some((mark, kind))) if is_whole => self.found.add_refused(kind, first, mark, &block.text),
             (None, Some((mark, kind))) => self.found.leave_unread(format!(
@@ -204,6 +225,26 @@ impl Splitter {
             (None, None) => {}
         }
     }
+}
+
+/// A chat takes what follows a fence for the first line of its block. In Markdown, that is the name of a language.
+fn text_after_fence(line: &str) -> Option<&str> {
+    let text = line
+        .trim_start()
+        .strip_prefix("```")?
+        .trim_start_matches('`');
+    let is_language = text
+        .split_whitespace()
+        .next()?
+        .chars()
+        .all(char::is_alphabetic);
+    (!is_language).then_some(text)
+}
+
+/// In a chat, a fence may also end the last line of its block.
+fn text_before_fence(line: &str) -> Option<&str> {
+    let text = line.trim_end().strip_suffix("```")?;
+    (!text.trim().is_empty() && !text.contains('`')).then_some(text)
 }
 
 /// A file of JSON without a last line break has the next prompt after its brace.

@@ -1,10 +1,10 @@
 //! Decides what kind of settings a file holds, by its name or by a parser that accepts all of it.
 
+use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 use std::net::IpAddr;
 use std::path::Path;
-use swarm_checks::engine::{is_daemon_option, resembles_daemon_option};
-use swarm_facts::Timestamp;
+use swarm_checks::engine::resembles_daemon_option;
 use swarm_facts::app::logical_lines;
 use swarm_facts::parse::stack_error;
 
@@ -43,7 +43,7 @@ impl Named {
             .unwrap_or(&name);
         match (name, name.rsplit_once('.').map(|(_, extension)| extension)) {
             ("daemon.json", _) => Self::Settings(FileKind::DaemonJson),
-            ("hosts", _) => Self::Settings(FileKind::Hosts),
+            ("hosts", _) | (_, Some("hosts")) => Self::Settings(FileKind::Hosts),
             (_, Some("yml" | "yaml")) => Self::Settings(FileKind::Stack),
             (_, Some("properties")) => Self::Settings(FileKind::NifiProperties),
             (_, Some("log" | "jsonl")) => Self::Text,
@@ -62,7 +62,7 @@ impl Named {
             Self::Text => None,
             Self::Json | Self::Nothing if text.trim() == "{}" => Some(FileKind::DaemonJson),
             Self::Json => FileKind::parsed(text)
-                .or_else(|| is_broken_daemon_json(text).then_some(FileKind::DaemonJson)),
+                .or_else(|| (!is_other_json(text)).then_some(FileKind::DaemonJson)),
             Self::Nothing => FileKind::parsed(text),
         }
     }
@@ -75,12 +75,12 @@ impl FileKind {
 
         if text.contains("services") && stack_error(text).is_none() {
             Some(Self::Stack)
-        } else if serde_json::from_str(text).is_ok_and(|object| are_options(&object)) {
+        } else if serde_json::from_str(text).is_ok_and(|object| has_only_options(&object)) {
             Some(Self::DaemonJson)
         } else if consists_of_entries(Self::NifiProperties) && has_nifi_property(text) {
             Some(Self::NifiProperties)
         } else {
-            (consists_of_entries(Self::Hosts) && text.lines().any(is_hosts_entry))
+            (consists_of_entries(Self::Hosts) && text.lines().any(can_only_be_hosts_entry))
                 .then_some(Self::Hosts)
         }
     }
@@ -88,7 +88,7 @@ impl FileKind {
     /// The number of the first line that is no entry of a hosts file, or else no property.
     pub(super) fn first_other_line(self, text: &str) -> Option<u32> {
         let is_entry = |line: &str| match self {
-            Self::Hosts => count_names(line).is_some(),
+            Self::Hosts => host_names(line).is_some(),
             _ => is_property(line),
         };
         let (number, _) =
@@ -114,31 +114,33 @@ pub(super) fn is_significant(line: &str) -> bool {
         && line != "---"
 }
 
-/// Whether each key is an option of dockerd, or one is an option that no other program has. A record of a log has a time.
-pub(super) fn are_options(object: &Map<String, Value>) -> bool {
-    let is_option = |(key, value): (&String, &Value)| resembles_daemon_option(key, value);
-    let is_time = |value: &Value| {
-        value
-            .as_str()
-            .is_some_and(|it| it.parse::<Timestamp>().is_ok())
-    };
-    let mut options = object.iter().filter(|entry| is_option(*entry));
-
-    !object.is_empty()
-        && !object.values().any(is_time)
-        && (object.iter().all(is_option) || options.any(|(key, _)| key.contains('-')))
+fn has_only_options(object: &Map<String, Value>) -> bool {
+    !object.is_empty() && first_other_key(object).is_none()
 }
 
-/// Whether the text names an option of dockerd, and breaks off within its first value. In a log, whole lines are objects.
-pub(super) fn is_broken_daemon_json(text: &str) -> bool {
-    let mut values = serde_json::Deserializer::from_str(text).into_iter::<Value>();
-    let is_object =
-        |line: &str| line.starts_with('{') && serde_json::from_str::<Value>(line).is_ok();
-    let mut words = text.split(|char: char| !char.is_ascii_alphanumeric() && char != '-');
+/// The first key that is no option of dockerd, not even a misspelled one.
+pub(super) fn first_other_key(object: &Map<String, Value>) -> Option<&str> {
+    let mut entries = object.iter();
+    let (key, _) = entries.find(|(key, value)| !resembles_daemon_option(key, value))?;
+    Some(key)
+}
 
-    matches!(values.next(), Some(Err(_)))
-        && !text.lines().any(is_object)
-        && words.any(is_daemon_option)
+/// Whether a `.json` is a log, or valid JSON without any option of dockerd.
+fn is_other_json(text: &str) -> bool {
+    const KEYS_OF_RECORDS: [&str; 6] = ["msg", "message", "log", "time", "timestamp", "ts"];
+    let is_object =
+        |line: &str| line.starts_with('{') && serde_json::from_str::<IgnoredAny>(line).is_ok();
+
+    match serde_json::from_str(text) {
+        Ok(Value::Object(object)) => {
+            KEYS_OF_RECORDS.iter().any(|key| object.contains_key(*key))
+                || !object
+                    .iter()
+                    .any(|(key, value)| resembles_daemon_option(key, value))
+        }
+        Ok(_) => true,
+        Err(_) => text.lines().any(is_object),
+    }
 }
 
 /// Whether a line has a time of day, as those of a log do.
@@ -170,27 +172,29 @@ fn has_nifi_property(text: &str) -> bool {
     text.lines().map(str::trim).any(is_nifi_property)
 }
 
-pub(super) fn is_hosts_entry(line: &str) -> bool {
-    count_names(line).is_some_and(|count| count > 0)
+fn is_hosts_entry(line: &str) -> bool {
+    host_names(line).is_some_and(|names| !names.is_empty())
 }
 
-/// The names after the address in a line of hosts. An access log and `ip route` also begin their lines with an address, but have other words.
-fn count_names(line: &str) -> Option<usize> {
-    let is_name = |word: &str| {
+/// Several plain words after an address may also be the output of a command, such as `192.0.2.1 is alive`.
+pub(super) fn can_only_be_hosts_entry(line: &str) -> bool {
+    host_names(line).is_some_and(|names| match names[..] {
+        [] => false,
+        [_] => true,
+        [first, ..] => first.contains(['.', '-']) || first == "localhost",
+    })
+}
+
+/// The names after the address, if the line has nothing else.
+fn host_names(line: &str) -> Option<Vec<&str>> {
+    let is_name = |word: &&str| {
         word.contains(char::is_alphabetic)
             && word
                 .chars()
                 .all(|it| it.is_alphanumeric() || "-_.".contains(it))
     };
-    let mut words = line
-        .split_whitespace()
-        .take_while(|it| !it.starts_with('#'));
+    let mut words = line.split('#').next()?.split_whitespace();
     // An address of IPv6 may name its interface after a percent sign.
     words.next()?.split('%').next()?.parse::<IpAddr>().ok()?;
-    if line.contains(" dev ") {
-        return None;
-    }
-    words.try_fold(0, |count, word| {
-        is_name(word.split('#').next()?).then_some(count + 1)
-    })
+    words.map(|word| Some(word).filter(is_name)).collect()
 }

@@ -1,27 +1,19 @@
 //! A block that no parser accepts never passes if it has a line that settings have. The parser says where it fails.
 
 use super::kind::{
-    FileKind, are_options, has_time, is_broken_daemon_json, is_hosts_entry, is_nifi_property,
-    is_significant,
+    FileKind, can_only_be_hosts_entry, first_other_key, has_time, is_nifi_property, is_significant,
 };
+use serde::Deserialize;
 use serde_json::{Deserializer, Map, Value};
 use swarm_checks::engine::is_daemon_option;
 use swarm_facts::parse::{redact_compose, stack_error};
 
 /// Where the parser fails. Lines count from the start of the block.
-pub(super) struct Refusal<'a> {
+pub(super) struct Refusal {
     pub(super) line: u32,
     pub(super) why: String,
-    pub(super) judged: Judged<'a>,
-}
-
-/// What can be judged all the same.
-pub(super) enum Judged<'a> {
-    Nothing,
-    /// The fault lies within the settings, or their program skips the line.
-    All,
-    /// The block begins with a whole object of JSON.
-    Object(&'a str),
+    /// Whether the parser fails before the settings end, or their program skips such a line. Only then is the block judged.
+    pub(super) is_inside: bool,
 }
 
 impl FileKind {
@@ -45,12 +37,12 @@ impl FileKind {
         } else if has_option(line) {
             Some(Self::DaemonJson)
         } else {
-            is_hosts_entry(line).then_some(Self::Hosts)
+            can_only_be_hosts_entry(line).then_some(Self::Hosts)
         }
     }
 
     /// Why the parser of this kind refuses a block.
-    pub(super) fn refusal(self, block: &str) -> Refusal<'_> {
+    pub(super) fn refusal(self, block: &str) -> Refusal {
         let first = block.lines().map(str::trim).find(|it| is_significant(it));
         let first = first.unwrap_or_default();
         match self {
@@ -59,50 +51,64 @@ impl FileKind {
             Self::NifiProperties | Self::Hosts => Refusal {
                 line: self.first_other_line(block).unwrap_or(1),
                 why: "it is no entry".into(),
-                judged: if is_nifi_property(first) {
-                    Judged::All
-                } else {
-                    Judged::Nothing
-                },
+                is_inside: is_nifi_property(first),
             },
         }
     }
 }
 
-fn refusal_of_stack(block: &str) -> Refusal<'_> {
+fn refusal_of_stack(block: &str) -> Refusal {
     // The parser's error may quote a value.
     let error = stack_error(&redact_compose(block));
     let (line, why) = error.map_or((1, "it is no valid YAML".into()), |it| (it.line, it.what));
 
     let up_to_error = Vec::from_iter(block.lines().take(line as usize));
     let is_indented = |line: &&str| line.starts_with([' ', '\t']);
-    let is_within = up_to_error.iter().any(|it| it.starts_with("services:"))
+    let is_inside = up_to_error.iter().any(|it| it.starts_with("services:"))
         && up_to_error.last().is_some_and(is_indented);
-    let judged = if is_within {
-        Judged::All
-    } else {
-        Judged::Nothing
-    };
-    Refusal { line, why, judged }
+    Refusal {
+        line,
+        why,
+        is_inside,
+    }
 }
 
-fn refusal_of_json(block: &str, begins_with_brace: bool) -> Refusal<'_> {
-    let mut objects = Deserializer::from_str(block).into_iter::<Map<String, Value>>();
-    let judged = match objects.next() {
-        Some(Ok(object)) if are_options(&object) => Judged::Object(&block[..objects.byte_offset()]),
-        _ if begins_with_brace && is_broken_daemon_json(block) => Judged::All,
-        _ => Judged::Nothing,
-    };
+fn refusal_of_json(block: &str, begins_with_brace: bool) -> Refusal {
+    let mut parser = Deserializer::from_str(block);
+    let object = Map::<String, Value>::deserialize(&mut parser);
+    let is_inside = begins_with_brace && object.is_err();
 
-    let (line, why) = match serde_json::from_str::<Value>(block) {
-        Ok(_) => (1, "it has keys that dockerd does not know".into()),
+    let (line, why) = match object.and_then(|object| parser.end().map(|()| object)) {
+        Ok(object) => {
+            let key = first_other_key(&object).unwrap_or_default();
+            let index = block
+                .lines()
+                .position(|line| line.contains(&format!("{key:?}")));
+            (
+                index.unwrap_or(0) + 1,
+                "dockerd has no such option, and would not start".into(),
+            )
+        }
         Err(error) => {
             let message = error.to_string();
             let why = message.split(" at line ").next().unwrap_or_default();
-            (error.line() as u32, why.to_owned())
+            // The message for a value of the wrong type quotes it.
+            (
+                error.line(),
+                if error.is_data() {
+                    "it is no object"
+                } else {
+                    why
+                }
+                .to_owned(),
+            )
         }
     };
-    Refusal { line, why, judged }
+    Refusal {
+        line: line as u32,
+        why,
+        is_inside,
+    }
 }
 
 /// Whether a key of JSON in the line is an option of dockerd. dockerd logs its options too, but with a time.
