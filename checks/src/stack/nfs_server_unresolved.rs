@@ -1,6 +1,6 @@
 use super::{file_and_line, parsed_compose, quote_stack_line, surroundings};
 use std::net::IpAddr;
-use swarm_facts::stack::{Kind, MAX_SERVERS};
+use swarm_facts::stack::{Kind, LOOKUP_TIMEOUT, MAX_SERVERS};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
 check! {
@@ -73,9 +73,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             )
             .with(quote_stack_line(stack, service.name.line))
             .remedy(remedy());
-        } else if known.servers.len() == MAX_SERVERS && !known.servers.contains_key(server) {
+        } else if known.unknown_servers.iter().any(|it| it == server) {
             let what = format!(
-                "only {MAX_SERVERS} servers of volumes are resolved, and {server} is a further one"
+                "{server} was not resolved; the limit is {MAX_SERVERS} servers of volumes, and {LOOKUP_TIMEOUT:?} for each"
             );
             out.inconclusive(Subject::Cluster, stack.undecidable(what));
         } else if has_lookup_failed {

@@ -151,6 +151,8 @@ fn indentation_that_only_docker_accepts() {
     let lists = (0..257).map(|it| format!("x-{it}:\n  k: [\n    a\n]\n"));
     let stack = STACK.to_owned() + &String::from_iter(lists);
     expect("stack.yml", stack, 3, "more than 256 lines");
+    let deep = format!("{STACK}x-a:\n{}k: [\na\n]\n", " ".repeat(100));
+    expect("stack.yml", deep, 0, "No fault found");
 }
 
 #[test]

@@ -182,6 +182,9 @@ pub struct Surroundings {
     /// Whether this host resolves the NFS and CIFS servers of the volumes; absent if it was not tried.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub servers: BTreeMap<String, bool>,
+    /// The servers whose lookup took longer than [`LOOKUP_TIMEOUT`], and those past [`MAX_SERVERS`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unknown_servers: Vec<String>,
     /// The variables that this shell lacks and a `.env` file beside the stack has; docker does not read that file.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub in_dotenv: Vec<String>,
@@ -203,6 +206,8 @@ pub struct Surroundings {
 pub const MAX_FILES: usize = 1_000;
 /// The most servers of volumes whose names are resolved.
 pub const MAX_SERVERS: usize = 32;
+/// The time to resolve a name that a stack has.
+pub const LOOKUP_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// The variable that stands in a redacted file for a password hash with single dollars, which docker reads as variables.
 pub const SINGLE_DOLLAR_HASH: &str = "SINGLE_DOLLAR_HASH";

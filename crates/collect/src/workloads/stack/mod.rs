@@ -15,11 +15,9 @@ use swarm_facts::stack::{
     Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, PLAN, STANDARD_INPUT, SURROUNDINGS,
     StackResource, Surroundings, resolve_path,
 };
-use swarm_facts::stack::{MAX_FILE_BYTES, MAX_FILES, MAX_SERVERS};
+use swarm_facts::stack::{LOOKUP_TIMEOUT, MAX_FILE_BYTES, MAX_FILES, MAX_SERVERS};
 use swarm_facts::{FactGroup, artifact};
 
-/// The timeout for resolving one server.
-const LOOKUP_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 /// Mounted files with these extensions are read.
 const SETTINGS_EXTENSIONS: [&str; 9] = [
     ".properties",
@@ -123,8 +121,11 @@ pub(crate) async fn collect_stack(session: &Session) -> Vec<Artifact> {
             .resources
             .iter()
             .filter_map(|resource| resource.server());
-        let names: BTreeSet<String> = volumes.map(|(server, _)| server.to_owned()).collect();
-        surroundings.servers = resolve_servers(names).await;
+        let mut names: BTreeSet<String> = volumes.map(|(server, _)| server.to_owned()).collect();
+        names.retain(|name| name.parse::<std::net::IpAddr>().is_err());
+        surroundings.servers = resolve_servers(&names).await;
+        names.retain(|name| !surroundings.servers.contains_key(name));
+        surroundings.unknown_servers = Vec::from_iter(names);
     }
 
     let stored = match &session.options.stored_objects {
@@ -327,11 +328,8 @@ fn encode_file(config: &StackResource, directory: &str) -> Option<String> {
 }
 
 /// Whether this host resolves the names of servers; a name without an answer in time is left out.
-async fn resolve_servers(names: BTreeSet<String>) -> BTreeMap<String, bool> {
-    let names = names
-        .into_iter()
-        .filter(|name| name.parse::<std::net::IpAddr>().is_err());
-    let lookups = names.take(MAX_SERVERS).map(async |name| {
+async fn resolve_servers(names: &BTreeSet<String>) -> BTreeMap<String, bool> {
+    let lookups = names.iter().take(MAX_SERVERS).cloned().map(async |name| {
         let found = tokio::time::timeout(LOOKUP_TIMEOUT, lookup::addresses_of(&name))
             .await
             .ok()?;

@@ -5,7 +5,7 @@ use crate::compose::stack::{Refused, WithLine};
 use crate::node::engine::ParseError;
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError};
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 /// The most values that a file may hold once its aliases are followed. A real stack has some hundreds.
@@ -17,9 +17,8 @@ const MAX_DEPTH: usize = 200;
 const TOO_DEEP: &str = "it has more than 200 levels of lists and mappings";
 /// The parser's error for its own limit, which it may meet first.
 const RECURSION_ERROR: &str = "recursion limit exceeded";
-/// The most lines that [`normalise_whitespace`] corrects, and how often it tries each.
+/// The most lines that [`normalise_whitespace`] corrects.
 const MAX_CORRECTED_LINES: usize = 256;
-const MAX_TRIES_PER_LINE: usize = 16;
 /// The tags that Compose gives a meaning.
 const COMPOSE_TAGS: [&str; 2] = ["reset", "override"];
 /// The parser numbers anchors from 1, and gives this number to a value without one.
@@ -220,16 +219,14 @@ pub(super) fn normalise_whitespace(text: &str) -> Cow<'_, str> {
 
 fn correct_whitespace(text: &str) -> Result<Cow<'_, str>, ParseError> {
     let mut text = Cow::Borrowed(text);
-    let mut tries = BTreeMap::<usize, usize>::new();
+    let mut corrected = BTreeSet::new();
     // The parser stops at its first error, so each round corrects one place and parses again.
     while let Some(error) = Parser::new_from_str(&text).find_map(Result::err) {
         let line = error.marker().line();
-        let tries_of_line = tries.entry(line).or_default();
-        *tries_of_line += 1;
-        if *tries_of_line > MAX_TRIES_PER_LINE || !INDENTATION_ERRORS.contains(&error.info()) {
+        if !INDENTATION_ERRORS.contains(&error.info()) || !corrected.insert(line) {
             break;
         }
-        if tries.len() > MAX_CORRECTED_LINES {
+        if corrected.len() > MAX_CORRECTED_LINES {
             return Err(limit_on_line(
                 saturate_to_u32(line),
                 format!("more than {MAX_CORRECTED_LINES} lines between brackets are not indented"),
@@ -237,8 +234,10 @@ fn correct_whitespace(text: &str) -> Result<Cow<'_, str>, ParseError> {
         }
 
         let lines_before = text.split_inclusive('\n').take(line.saturating_sub(1));
-        let start = lines_before.map(str::len).sum();
-        text.to_mut().insert_str(start, "    ");
+        let start = lines_before.clone().map(str::len).sum();
+        let indentation = |line: &str| line.len() - line.trim_start_matches([' ', '-']).len();
+        let deepest = lines_before.map(indentation).max().unwrap_or(0);
+        text.to_mut().insert_str(start, &" ".repeat(deepest + 1));
     }
     Ok(text)
 }
