@@ -45,7 +45,7 @@ impl Event {
 
 #[derive(Serialize, Deserialize)]
 struct Tracked {
-    /// The cause as it was first seen.
+    /// The cause as it was announced, with the time at which it began.
     event: Event,
     last_seen: Timestamp,
     absent_since: Option<Timestamp>,
@@ -72,27 +72,30 @@ impl Tracked {
         }
     }
 
-    /// Returns the announcement once the cause has lasted long enough.
-    fn note_present(&mut self, event: Event, now: Timestamp, rules: Rules) -> Option<Event> {
-        if self.is_announced {
-            return None;
-        }
-
-        // A crash loop is not seen in every run, so the waiting time starts again only after a gap of more than half of it.
-        if let Some(since) = self.absent_since
+    /// A crash loop is not seen in every run, so the waiting time starts again only after a gap of more than half of it.
+    fn note_seen(&mut self, now: Timestamp, rules: Rules) {
+        if let Some(since) = self.absent_since.take()
+            && !self.is_announced
             && seconds_between(since, now) * 2 > rules.seconds
         {
-            self.event = event.clone();
+            self.event.at = now;
         }
-        if seconds_between(self.event.at, now) < rules.seconds {
+        self.last_seen = now;
+    }
+
+    /// Returns the announcement once the cause has lasted long enough.
+    fn note_present(&mut self, event: Event, now: Timestamp, rules: Rules) -> Option<Event> {
+        self.note_seen(now, rules);
+        if self.is_announced || seconds_between(self.event.at, now) < rules.seconds {
             return None;
         }
 
         self.is_announced = true;
-        Some(Event {
+        self.event = Event {
             at: self.event.at,
             ..event
-        })
+        };
+        Some(self.event.clone())
     }
 
     /// Returns the resolution once an announced cause has stayed away long enough.
@@ -198,8 +201,7 @@ impl Tracker {
             let is_present = found.contains_key(key) || missing.contains(key);
             // An announced cause is gone only if its check has really looked for it again.
             if is_present || (tracked.is_announced && !tracked.is_rechecked_by(diagnosis)) {
-                tracked.last_seen = now;
-                tracked.absent_since = None;
+                tracked.note_seen(now, rules);
             } else {
                 events.extend(tracked.note_absent(now, rules));
             }
@@ -276,6 +278,7 @@ mod tests {
     use super::*;
 
     /// The messages for runs half a minute apart, of which `x` finds the cause, `.` does not, and `?` cannot check.
+    /// `w` finds it as a mere warning.
     fn messages(runs: &str) -> String {
         let (broken, mut tracker) = (
             swarm_diagnosis::demo::diagnosis().unwrap(),
@@ -285,7 +288,12 @@ mod tests {
         for (number, run) in (0..).zip(runs.chars()) {
             let mut diagnosis = broken.clone();
             diagnosis.header.taken += swarm_facts::SignedDuration::from_secs(30 * number);
-            if run != 'x' {
+            if run == 'w' {
+                for cause in &mut diagnosis.findings {
+                    cause.consequences.clear();
+                    cause.finding.severity = Severity::Warning;
+                }
+            } else if run != 'x' {
                 diagnosis.findings.clear();
             }
             if run == '?' {
@@ -327,5 +335,11 @@ mod tests {
         assert_eq!(messages("xxx?????????"), "+");
         assert_eq!(messages(&"x.".repeat(50)), "+");
         assert_eq!(messages(&"xxxx....".repeat(20)), "+-+");
+    }
+
+    #[test]
+    fn a_cause_that_returns_as_a_warning_waits_anew() {
+        assert_eq!(messages("xxx......wx"), "+-");
+        assert_eq!(messages("xxx......wxx"), "+-+");
     }
 }
