@@ -1,22 +1,13 @@
 //! Splits a list of JSON into its items. As one value, the tasks of a large swarm take ten times the memory of their text.
 
 use serde::Deserialize;
+use serde_json::value::RawValue;
 
 /// Each item with its text. `None` if the text is no list of such items.
 pub(crate) fn items<'a, T: Deserialize<'a>>(list: &'a [u8]) -> Option<Vec<(T, &'a [u8])>> {
-    let mut rest = list.trim_ascii().strip_prefix(b"[")?.strip_suffix(b"]")?;
-    let mut items = Vec::new();
-    while !rest.trim_ascii_start().is_empty() {
-        let mut values = serde_json::Deserializer::from_slice(rest).into_iter();
-        let item = values.next()?.ok()?;
-        let (text, after) = rest.split_at(values.byte_offset());
-        items.push((item, text));
-        rest = match after.trim_ascii_start() {
-            [] => &[],
-            more => more.strip_prefix(b",")?,
-        };
-    }
-    Some(items)
+    let items: Vec<&RawValue> = serde_json::from_slice(list).ok()?;
+    let parse = |text: &'a str| Some((serde_json::from_str(text).ok()?, text.as_bytes()));
+    items.into_iter().map(|item| parse(item.get())).collect()
 }
 
 pub(crate) fn joined<T: AsRef<[u8]>>(items: impl Iterator<Item = T>) -> Vec<u8> {
