@@ -14,22 +14,17 @@ impl Policy {
     /// The files that may be stack files.
     #[doc(hidden)]
     pub fn stack_paths(&self) -> Vec<PathBuf> {
-        self.stack_places
-            .iter()
-            .flat_map(|place| files_at(place))
-            .collect()
+        files_in(&self.stack_places).collect()
     }
 
     pub(crate) fn stack_files(&self) -> StackFiles {
         let places = self.stack_places.clone();
-        StackFiles::new(move || {
-            places
-                .iter()
-                .flat_map(|place| files_at(place))
-                .filter_map(|path| read(&path))
-                .collect()
-        })
+        StackFiles::new(move || files_in(&places).filter_map(|path| read(&path)).collect())
     }
+}
+
+fn files_in(places: &[PathBuf]) -> impl Iterator<Item = PathBuf> {
+    places.iter().flat_map(|place| files_at(place))
 }
 
 fn files_at(place: &Path) -> Vec<PathBuf> {
