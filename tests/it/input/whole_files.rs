@@ -336,6 +336,7 @@ fn a_fenced_block_is_what_all_of_it_says() {
             "stack/malformed",
         ),
         ("{\n  \"mtu\": 1400,\n}\n", "daemon-json-malformed"),
+        ("{\n  \"live_restore\": true,\n}\n", "daemon-json-malformed"),
         ("{\n  'live-restore': false\n}\n", "daemon-json-malformed"),
     ] {
         expect_of("paste.md", fenced(block), 1, check);
@@ -370,8 +371,6 @@ fn the_output_of_other_commands_is_no_settings() {
         format!("$ cat > a.yml <<EOF\n{STACK}    command: scp a root@b:/srv/${{A:-a}}\nEOF\n");
     for output in [
         "$ ip route\ndefault via 10.1.0.1 dev eth0\n10.1.0.1 dev eth0 scope link\n",
-        "$ fping a b\n10.1.0.1 is alive\n10.1.0.2 is alive\n",
-        "$ ip neigh\n10.1.0.1 dev eth0 FAILED\n10.1.0.2 dev eth0 FAILED\n",
         "$ firewall-cmd --list-all\npublic\n  services: cockpit ssh\n",
         "$ tail a.log\n{\"ts\":1.5,\"request\":{\"tls\":{}}}\n",
     ] {
@@ -410,6 +409,10 @@ fn a_part_of_a_file_is_neither_blamed_nor_passed() {
         "$ cat b.yml\nservices:\n  web:\n    image: web:1ubuntu@a:~$ ls\n",
         "$ cat b.yml\nservices:\n  web:\n    image: web:1[root@a ~]# ls\n",
         "$ cat b.yml\nservices:\n  a:\n    image: a:1\n---\nservices: 1\n",
+        "$ fping a b\n10.1.0.1 is alive\n10.1.0.2 is alive\n",
+        "$ ip neigh\n10.1.0.1 dev eth0 FAILED\n10.1.0.2 dev eth0 FAILED\n",
+        "$ ./status\n10.1.0.1 up\n10.1.0.2 up\n",
+        "$ cat alert\n{\n\"status\": 1,\n\"labels\": {},\n",
         "$ git diff\n+  \"live-restore\": true\n",
     ] {
         let text = format!("{part}$ cat a.yml\n{STACK}");
@@ -429,7 +432,13 @@ fn an_object_with_a_foreign_key_is_judged_only_by_the_name_of_its_file() {
         "line 3 does not fit (dockerd has no such",
     );
     expect_of("node1.json", object, 1, "engine/daemon-json-refused");
-    expect_of("package.json", "{\n\"name\": \"shop\"\n}", 2, "is not a");
+    for other in [
+        "{\n\"port\": 80,\n\"debug\": true\n}",
+        "{\n// strict\n\"compilerOptions\": {}\n}",
+        "$ docker inspect a\n[]",
+    ] {
+        expect_of("config.json", other, 2, "config.json");
+    }
 }
 
 #[test]
@@ -449,5 +458,9 @@ fn a_fence_keeps_the_text_on_its_line() {
         ),
     ] {
         expect_of("chat.txt", text, 1, check);
+    }
+    for label in ["json5", "{code-block} json", "json:daemon.json"] {
+        let text = format!("```{label}\n{{\"mtu\": 1400}}\n```\n");
+        expect_of("notes.md", text, 0, "No fault found");
     }
 }

@@ -1,6 +1,6 @@
 //! Finds the settings in a text. The text is split in one pass, at the fences of Markdown and the prompts of a shell.
 
-use super::kind::{FileKind, is_significant};
+use super::kind::{FileKind, is_options_but_for_commas, is_significant, may_be_hosts};
 use super::refused::{Refusal, key_of};
 use super::user_file::{MAX_SETTINGS_BYTES, Settings};
 use regex::Regex;
@@ -222,6 +222,12 @@ impl Splitter {
                 "line {mark} looks like {}, but its block is larger than 1 MiB, which is the limit for settings; {ADVICE}",
                 kind.noun()
             )),
+            (None, None) if is_options_but_for_commas(&block.text) => {
+                self.found.add_refused(FileKind::DaemonJson, first, first, &block.text);
+            }
+            (None, None) if may_be_hosts(&block.text) => self.found.leave_unread(format!(
+                "line {first} may begin a hosts file, or the output of a command; to have it judged, save it as a file named hosts"
+            )),
             (None, None) => {}
         }
     }
@@ -233,12 +239,10 @@ fn text_after_fence(line: &str) -> Option<&str> {
         .trim_start()
         .strip_prefix("```")?
         .trim_start_matches('`');
-    let is_language = text
-        .split_whitespace()
-        .next()?
-        .chars()
-        .all(char::is_alphabetic);
-    (!is_language).then_some(text)
+    let begins_settings = text.trim() == "{"
+        || key_of(text).is_some_and(is_top_key)
+        || FileKind::marked_by(text).is_some();
+    begins_settings.then_some(text)
 }
 
 /// In a chat, a fence may also end the last line of its block.

@@ -1,12 +1,12 @@
 //! Decides what kind of settings a file holds, by its name or by a parser that accepts all of it.
 
-use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 use std::net::IpAddr;
 use std::path::Path;
-use swarm_checks::engine::resembles_daemon_option;
+use swarm_checks::engine::{is_daemon_option, resembles_daemon_option};
 use swarm_facts::app::logical_lines;
 use swarm_facts::parse::stack_error;
+use swarm_facts::repair_json;
 
 /// The kinds of configuration that can be examined without an engine. Any other file may be a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,8 +61,9 @@ impl Named {
             Self::Settings(kind) => Some(*kind),
             Self::Text => None,
             Self::Json | Self::Nothing if text.trim() == "{}" => Some(FileKind::DaemonJson),
-            Self::Json => FileKind::parsed(text)
-                .or_else(|| (!is_other_json(text)).then_some(FileKind::DaemonJson)),
+            Self::Json => FileKind::parsed(text).or_else(|| {
+                (has_own_option(text) && !is_json_log(text)).then_some(FileKind::DaemonJson)
+            }),
             Self::Nothing => FileKind::parsed(text),
         }
     }
@@ -125,22 +126,27 @@ pub(super) fn first_other_key(object: &Map<String, Value>) -> Option<&str> {
     Some(key)
 }
 
-/// Whether a `.json` is a log, or valid JSON without any option of dockerd.
-fn is_other_json(text: &str) -> bool {
-    const KEYS_OF_RECORDS: [&str; 6] = ["msg", "message", "log", "time", "timestamp", "ts"];
-    let is_object =
-        |line: &str| line.starts_with('{') && serde_json::from_str::<IgnoredAny>(line).is_ok();
+/// Whether the text would be an object of options, if its commas were right.
+pub(super) fn is_options_but_for_commas(text: &str) -> bool {
+    let repaired = repair_json(text).and_then(|(text, _)| serde_json::from_str(&text).ok());
+    repaired.is_some_and(|object| has_only_options(&object))
+}
 
-    match serde_json::from_str(text) {
-        Ok(Value::Object(object)) => {
-            KEYS_OF_RECORDS.iter().any(|key| object.contains_key(*key))
-                || !object
-                    .iter()
-                    .any(|(key, value)| resembles_daemon_option(key, value))
-        }
-        Ok(_) => true,
-        Err(_) => text.lines().any(is_object),
-    }
+/// Other programs have `debug` and `labels` too, but no `live-restore`.
+pub(super) fn is_own_option(word: &str) -> bool {
+    word.contains('-') && is_daemon_option(word)
+}
+
+pub(super) fn has_own_option(text: &str) -> bool {
+    text.split(|it: char| !it.is_ascii_alphanumeric() && it != '-')
+        .any(is_own_option)
+}
+
+/// dockerd also logs its options.
+fn is_json_log(text: &str) -> bool {
+    ["\"msg\"", "\"message\"", "\"MESSAGE\"", "\"log\""]
+        .iter()
+        .any(|key| text.contains(key))
 }
 
 /// Whether a line has a time of day, as those of a log do.
@@ -176,13 +182,19 @@ fn is_hosts_entry(line: &str) -> bool {
     host_names(line).is_some_and(|names| !names.is_empty())
 }
 
-/// Several plain words after an address may also be the output of a command, such as `192.0.2.1 is alive`.
+/// Plain words after an address may also be the output of a command, such as `192.0.2.1 is alive`.
 pub(super) fn can_only_be_hosts_entry(line: &str) -> bool {
-    host_names(line).is_some_and(|names| match names[..] {
-        [] => false,
-        [_] => true,
-        [first, ..] => first.contains(['.', '-']) || first == "localhost",
-    })
+    let names = host_names(line).unwrap_or_default();
+    let is_host = |name: &&str| *name == "localhost" || name.contains(['.', '-']);
+    names.iter().any(is_host)
+        || names
+            .first()
+            .is_some_and(|it| it.ends_with(char::is_numeric))
+}
+
+/// Whether the parser of hosts accepts the text, although it may be none.
+pub(super) fn may_be_hosts(text: &str) -> bool {
+    FileKind::Hosts.first_other_line(text).is_none() && text.lines().any(is_hosts_entry)
 }
 
 /// The names after the address, if the line has nothing else.

@@ -1,7 +1,8 @@
 //! A block that no parser accepts never passes if it has a line that settings have. The parser says where it fails.
 
 use super::kind::{
-    FileKind, can_only_be_hosts_entry, first_other_key, has_time, is_nifi_property, is_significant,
+    FileKind, can_only_be_hosts_entry, first_other_key, has_own_option, has_time, is_nifi_property,
+    is_options_but_for_commas, is_own_option, is_significant,
 };
 use serde::Deserialize;
 use serde_json::{Deserializer, Map, Value};
@@ -76,7 +77,9 @@ fn refusal_of_stack(block: &str) -> Refusal {
 fn refusal_of_json(block: &str, begins_with_brace: bool) -> Refusal {
     let mut parser = Deserializer::from_str(block);
     let object = Map::<String, Value>::deserialize(&mut parser);
-    let is_inside = begins_with_brace && object.is_err();
+    let is_inside = begins_with_brace
+        && object.is_err()
+        && (has_own_option(block) || is_options_but_for_commas(block));
 
     let (line, why) = match object.and_then(|object| parser.end().map(|()| object)) {
         Ok(object) => {
@@ -84,10 +87,7 @@ fn refusal_of_json(block: &str, begins_with_brace: bool) -> Refusal {
             let index = block
                 .lines()
                 .position(|line| line.contains(&format!("{key:?}")));
-            (
-                index.unwrap_or(0) + 1,
-                "dockerd has no such option, and would not start".into(),
-            )
+            (index.unwrap_or(0) + 1, "dockerd has no such option".into())
         }
         Err(error) => {
             let message = error.to_string();
@@ -118,13 +118,13 @@ fn has_option(line: &str) -> bool {
     {
         return !has_time(line) && object.keys().any(|key| is_daemon_option(key));
     }
-    // The quotes or the colon may be wrong. Other programs have `debug` too, but no `live-restore`.
+    // The quotes or the colon may be wrong.
     let first_word = line
         .split([' ', ':'])
         .next()
         .unwrap_or_default()
         .trim_matches(['"', '\'']);
-    if first_word.contains('-') && is_daemon_option(first_word) {
+    if is_own_option(first_word) {
         return true;
     }
     let entries = match line.split_once('{') {
