@@ -44,7 +44,7 @@ pub(crate) async fn examine_offline(
 ) -> Result<(Snapshot, Diagnosis), ExpectedError> {
     let paths = stack
         .all()
-        .map(|(path, _)| path.display().to_string())
+        .map(|(path, _)| swarm_facts::stack::name_of(path))
         .collect();
     let asked = ExtraFacts {
         stack: Some(stack),

@@ -413,6 +413,8 @@ fn a_part_of_a_file_is_neither_blamed_nor_passed() {
         "$ ip neigh\n10.1.0.1 dev eth0 FAILED\n10.1.0.2 dev eth0 FAILED\n",
         "$ ./status\n10.1.0.1 up\n10.1.0.2 up\n",
         "$ cat alert\n{\n\"status\": 1,\n\"labels\": {},\n",
+        "$ cat daemon.json\n{\"max-size\": \"10m\"}\n",
+        "[10:32:11] node2 has {\"live-restore\": true}\n",
         "$ git diff\n+  \"live-restore\": true\n",
     ] {
         let text = format!("{part}$ cat a.yml\n{STACK}");
@@ -436,6 +438,7 @@ fn an_object_with_a_foreign_key_is_judged_only_by_the_name_of_its_file() {
         "{\n\"port\": 80,\n\"debug\": true\n}",
         "{\n// strict\n\"compilerOptions\": {}\n}",
         "$ docker inspect a\n[]",
+        "{\n\"SecurityOpt\": [\"no-new-privileges\"],\n\"Source\": \"/data-root\"\n}",
     ] {
         expect_of("config.json", other, 2, "config.json");
     }
@@ -463,4 +466,10 @@ fn a_fence_keeps_the_text_on_its_line() {
         let text = format!("```{label}\n{{\"mtu\": 1400}}\n```\n");
         expect_of("notes.md", text, 0, "No fault found");
     }
+}
+
+#[test]
+fn a_stack_in_two_blocks_is_not_blamed_for_its_other_half() {
+    let text = format!("```\n{STACK}    networks: [a]\n```\n```\nnetworks:\n  a:\n```\n");
+    expect_of("issue.md", text, 2, "in one piece");
 }

@@ -91,6 +91,8 @@ pub(super) struct Splitter {
     /// The indentation of the fence that is open.
     fence: Option<usize>,
     has_border: bool,
+    /// The first line of a block that has the networks, volumes, secrets or configs of a stack, but no services.
+    resources: Option<u32>,
 }
 
 /// The lines between two borders.
@@ -106,6 +108,8 @@ struct Block {
     mark: Option<(u32, FileKind)>,
     /// Whether it is the output of a command that selects lines.
     is_excerpt: bool,
+    /// Whether the command above it names a daemon.json.
+    is_called_daemon_json: bool,
 }
 
 impl Splitter {
@@ -154,6 +158,13 @@ impl Splitter {
 
     pub(super) fn finish(mut self) -> Blocks {
         self.close();
+        if let Some(line) = self.resources {
+            // A stack in another block would be blamed for lacking them.
+            self.found.settings.retain(|it| it.kind != FileKind::Stack);
+            self.found.leave_unread(format!(
+                "line {line} begins a part of a stack; pass the stack in one piece"
+            ));
+        }
         // Damaged settings that fill the text are the file itself.
         if let ([settings], [], false) = (
             &mut self.found.settings[..],
@@ -169,6 +180,7 @@ impl Splitter {
         self.has_border = true;
         self.close();
         self.block.is_excerpt = SELECTING_COMMANDS.iter().any(|it| border.contains(it));
+        self.block.is_called_daemon_json = border.contains("daemon.json");
         if FileKind::marked_by(border) == Some(FileKind::DaemonJson) {
             let reason = format!("the command in line {number} has options of dockerd; {ADVICE}");
             self.found.leave_unread(reason);
@@ -222,15 +234,21 @@ impl Splitter {
                 "line {mark} looks like {}, but its block is larger than 1 MiB, which is the limit for settings; {ADVICE}",
                 kind.noun()
             )),
-            (None, None) if is_options_but_for_commas(&block.text) => {
+            (None, None) if is_options_but_for_commas(&block.text) || (block.is_called_daemon_json && block.text.starts_with('{') && block.text.contains(':')) => {
                 self.found.add_refused(FileKind::DaemonJson, first, first, &block.text);
             }
+            (None, None) if has_resources(&block.text) => self.resources = Some(first),
             (None, None) if may_be_hosts(&block.text) => self.found.leave_unread(format!(
                 "line {first} may begin a hosts file, or the output of a command; to have it judged, save it as a file named hosts"
             )),
             (None, None) => {}
         }
     }
+}
+
+fn has_resources(block: &str) -> bool {
+    let mut lines = block.lines().map(str::trim_end);
+    lines.any(|line| ["networks:", "volumes:", "secrets:", "configs:"].contains(&line))
 }
 
 /// A chat takes what follows a fence for the first line of its block. In Markdown, that is the name of a language.

@@ -137,9 +137,13 @@ pub(super) fn is_own_option(word: &str) -> bool {
     word.contains('-') && is_daemon_option(word)
 }
 
+/// Whether the text begins as an object, and has such an option as a key.
 pub(super) fn has_own_option(text: &str) -> bool {
-    text.split(|it: char| !it.is_ascii_alphanumeric() && it != '-')
-        .any(is_own_option)
+    let first = text.lines().map(str::trim).find(|it| is_significant(it));
+    let pieces = Vec::from_iter(text.split(['"', '\'', '“', '”']));
+    let is_key =
+        |[word, after]: &[&str; 2]| is_own_option(word) && after.trim_start().starts_with(':');
+    first.is_some_and(|it| it.starts_with('{')) && pieces.array_windows().any(is_key)
 }
 
 /// dockerd also logs its options.

@@ -48,7 +48,7 @@ impl FileKind {
         let first = first.unwrap_or_default();
         match self {
             Self::Stack => refusal_of_stack(block),
-            Self::DaemonJson => refusal_of_json(block, first.starts_with('{')),
+            Self::DaemonJson => refusal_of_json(block),
             Self::NifiProperties | Self::Hosts => Refusal {
                 line: self.first_other_line(block).unwrap_or(1),
                 why: "it is no entry".into(),
@@ -74,12 +74,10 @@ fn refusal_of_stack(block: &str) -> Refusal {
     }
 }
 
-fn refusal_of_json(block: &str, begins_with_brace: bool) -> Refusal {
+fn refusal_of_json(block: &str) -> Refusal {
     let mut parser = Deserializer::from_str(block);
     let object = Map::<String, Value>::deserialize(&mut parser);
-    let is_inside = begins_with_brace
-        && object.is_err()
-        && (has_own_option(block) || is_options_but_for_commas(block));
+    let is_inside = object.is_err() && (has_own_option(block) || is_options_but_for_commas(block));
 
     let (line, why) = match object.and_then(|object| parser.end().map(|()| object)) {
         Ok(object) => {
@@ -130,7 +128,9 @@ fn has_option(line: &str) -> bool {
     let entries = match line.split_once('{') {
         _ if line.starts_with(['"', '“']) => line,
         Some((_, entries)) if !has_time(line) => entries,
-        _ => return false,
+        // A line of a chat has a time too.
+        Some((before, _)) => return has_own_option(&line[before.len()..]),
+        None => return false,
     };
     entries
         .split(['{', ','])

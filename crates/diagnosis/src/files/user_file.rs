@@ -48,10 +48,7 @@ impl UserFile {
         mut from: impl Read,
         otherwise: Otherwise,
     ) -> Result<Self, ExpectedError> {
-        let name = match path.to_string_lossy() {
-            dash if dash == "-" => swarm_facts::stack::STANDARD_INPUT.to_owned(),
-            name => name.into_owned(),
-        };
+        let name = swarm_facts::stack::name_of(path);
         let refuse = |why: &str| Err(ExpectedError::usage(format!("{name} {why}")));
         let unreadable = |error| Self::unreadable(path, &error);
 

@@ -20,6 +20,14 @@ pub const MAX_FILE_BYTES: u64 = 256 << 10;
 pub const OVERRIDES: &str = "stack/overrides/";
 /// The origin of a file that was piped in.
 pub const STANDARD_INPUT: &str = "standard input";
+
+/// How reports call a file that the user has named.
+pub fn name_of(path: &std::path::Path) -> String {
+    match path.to_string_lossy() {
+        dash if dash == "-" => STANDARD_INPUT.to_owned(),
+        name => name.into_owned(),
+    }
+}
 /// The files that are read in a mounted folder. Others there may hold keys.
 pub const IN_FOLDERS: [&str; 6] = [
     "nifi.properties",

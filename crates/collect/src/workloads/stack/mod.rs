@@ -12,8 +12,8 @@ use swarm_facts::dotenv;
 use swarm_facts::encoding::{decode, unix_lines};
 use swarm_facts::parse::{compose_files, redact_compose_in_shell};
 use swarm_facts::stack::{
-    Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, PLAN, STANDARD_INPUT, SURROUNDINGS,
-    StackResource, Surroundings, resolve_path,
+    Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, PLAN, SURROUNDINGS, StackResource,
+    Surroundings, name_of, resolve_path,
 };
 use swarm_facts::stack::{LOOKUP_TIMEOUT, MAX_FILE_BYTES, MAX_FILES, MAX_SERVERS};
 use swarm_facts::{FactGroup, artifact};
@@ -177,11 +177,7 @@ fn decode_stack_files(file: &StackFile) -> StackTexts {
     let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     let mut stack = StackTexts::default();
     for (number, (path, content)) in file.all().enumerate() {
-        let origin = if path == Path::new("-") {
-            STANDARD_INPUT.into()
-        } else {
-            path.to_string_lossy()
-        };
+        let origin = name_of(path);
         let place = match number {
             0 => ArtifactLocation::of::<artifact::Stack>(origin),
             _ => ArtifactLocation::new(
