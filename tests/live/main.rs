@@ -14,6 +14,7 @@ mod costs;
 mod crash;
 mod daemon_json;
 mod decisions;
+mod defaults;
 mod deployment;
 mod doctor;
 mod engine_down;

@@ -1,0 +1,123 @@
+//! What a command does without an option: it asks where visitors do, reads all of a release, and repeats no job.
+
+use crate::costs::{shell, swarm};
+use crate::doctor::install;
+use crate::needs_a_lab;
+use std::time::Duration;
+use swarm_lab::{Lab, Node};
+
+const CREATE: &str = "docker service create -q --no-resolve-image --stop-grace-period 1s";
+
+fn doctor(node: &Node, arguments: &str) -> (Option<i32>, String) {
+    let script = format!("swarm-doctor {arguments} 2>&1");
+    let command = node.command(&["sh", "-c", &script]).unwrap();
+    let output = command.timeout(Duration::from_mins(3)).run().unwrap();
+    let said = Vec::from_iter(output.stdout.split_whitespace()).join(" ");
+    (output.status.code(), said)
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_listed_site_fails_if_its_public_address_does() {
+    needs_a_lab!();
+    let lab = Lab::builder().managers(1).nodes(1).up().unwrap();
+    let (node, front) = (lab.node("node1"), lab.node("node2"));
+    install(node);
+    let serve = "sh -c 'mkdir /www; echo shop > /www/index.html; httpd -f -p 80 -h /www'";
+    shell(
+        node,
+        &format!(
+            "{CREATE} --update-monitor 1s --name site -p mode=host,published=8000,target=80 lab/busybox:1 {serve}"
+        ),
+    );
+    node.write_file("/root/site.toml", r#"urls = ["http://shop.example:8000/"]"#)
+        .unwrap();
+
+    for (address, has_finding) in [(node.address(), false), (front.address(), true)] {
+        node.write_file(
+            "/etc/hosts",
+            format!("127.0.0.1 localhost\n{address} shop.example\n"),
+        )
+        .unwrap();
+        let (_, said) = doctor(node, "run --config /root/site.toml -o short");
+        assert_eq!(
+            said.contains("service/request-failed"),
+            has_finding,
+            "{said}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn an_undo_runs_no_job_again_unasked() {
+    needs_a_lab!();
+    let lab = swarm(1, 0);
+    let node = lab.node("node1");
+    shell(
+        node,
+        &format!(
+            "{CREATE} -d --name once --mode replicated-job --constraint node.role==Manger lab/busybox:1 true"
+        ),
+    );
+    let fix = |more: &str| {
+        doctor(
+            node,
+            &format!("fix service/unschedulable --level disruptive --yes {more}"),
+        )
+        .1
+    };
+    let mut value = None;
+    lab.wait("a fix", Duration::from_mins(2), || {
+        value = swarm_bench::printed_confirmation(&fix(""));
+        Ok(value.is_some())
+    })
+    .unwrap();
+    let said = fix(&format!("--confirm {}", value.unwrap()));
+    assert!(said.contains("Fixed 1"), "{said}");
+
+    let runs = || {
+        shell(
+            node,
+            "docker service inspect -f '{{.JobStatus.JobIteration.Index}}' once",
+        )
+    };
+    let before = runs();
+    let (code, said) = doctor(
+        node,
+        "undo $(ls /var/lib/swarm-doctor/receipts) --level disruptive --yes",
+    );
+    assert!(
+        code != Some(0) && said.contains("does its work again"),
+        "{said}"
+    );
+    assert_eq!(runs(), before);
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn each_log_of_a_large_release_is_read() {
+    const SERVICES: usize = 34;
+    needs_a_lab!();
+    let lab = swarm(1, 1);
+    let node = lab.node("node1");
+    shell(
+        node,
+        &format!(
+            "for i in $(seq {SERVICES}); do {CREATE} -d --name part$i --constraint node.role==worker lab/busybox:1 sleep 1d; done"
+        ),
+    );
+    lab.wait("all tasks", Duration::from_mins(3), || {
+        Ok(node.docker(&["service", "ls"])?.matches(" 1/1 ").count() == SERVICES)
+    })
+    .unwrap();
+
+    shell(
+        node,
+        "swarm-doctor collect --timeout 10s -f /root/all.tar.zst",
+    );
+    let copy = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&copy, node.read_file("/root/all.tar.zst").unwrap()).unwrap();
+    let hosts = swarm_doctor::examine::read_hosts(&[copy.path().to_owned()]).unwrap();
+    assert_eq!(hosts[0].snapshot.hosts[0].clients.items().len(), SERVICES);
+}
