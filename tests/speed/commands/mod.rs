@@ -1,6 +1,7 @@
 //! Times each command through each interface, on a real swarm of three sizes: `cargo speed commands`, as root.
 //! It needs a build, as `busy_log` does. `SWARM_DOCTOR_SEED` draws other services, and `SWARM_LAB_ENGINE` names the engine.
 
+mod changes;
 mod servers;
 mod swarm;
 
@@ -131,6 +132,8 @@ fn measure_all(swarm: &Swarm) -> Vec<Row> {
     }
     rows.extend(servers::serve(manager));
     rows.extend(servers::mcp(manager));
+    rows.extend(changes::fix_and_undo(manager));
+    rows.push(changes::restore(manager));
     rows
 }
 
