@@ -160,6 +160,12 @@ fn a_value_is_read_as_its_program_reads_it() {
         0,
         "No fault found",
     );
+    for text in [
+        format!("version:\n{STACK}"),
+        format!("{STACK}    ulimits: {{nproc: 1.0}}\n"),
+    ] {
+        expect_of("stack.yml", text, 1, "stack/malformed");
+    }
     for items in [r#""gpu=2", "gpu=3""#, r#""gpu=a", "gpu=3""#, r#""gpu=-1""#] {
         expect_of(
             "daemon.json",

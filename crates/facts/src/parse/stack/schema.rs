@@ -3,7 +3,7 @@
 //! The tables describe the file from [`ROOT`] down. For example, `("init", 7, Literal(&Bool))` says that `init` needs format 3.7 and
 //! takes a boolean without a variable. [`validate`] walks a file along these tables, and records faults and required versions.
 
-use super::scalar::{is_bool, is_date, is_number, whole_number};
+use super::scalar::{integer, is_bool, is_date, is_number, whole_number};
 use super::values::{is_redacted, parse_nanoseconds, parse_size};
 use super::yaml::{Style, Yaml, YamlValue};
 use crate::compose::stack::{Refused, WithLine};
@@ -21,6 +21,8 @@ enum Shape {
     OneOf(&'static [&'static str]),
     /// A whole number.
     Integer,
+    /// A whole number that YAML takes for one, unlike `2.0` or one past 64 bits.
+    Digits,
     /// A whole number that is not negative.
     Count,
     /// A number.
@@ -71,7 +73,7 @@ type Key = (&'static str, u32, Shape);
 use Shape::*;
 
 const ROOT: &[Key] = &[
-    ("version", 0, Nullable(&TextOrNumber)),
+    ("version", 0, TextOrNumber),
     ("services", 0, Named(&Map(SERVICE))),
     ("networks", 0, Named(&Nullable(&Map(NETWORK)))),
     ("volumes", 0, Named(&Nullable(&Map(VOLUME)))),
@@ -151,8 +153,8 @@ const SERVICE: &[Key] = &[
         "ulimits",
         0,
         Named(&IntegerOrCompleteMap(&[
-            ("soft", 0, Integer),
-            ("hard", 0, Integer),
+            ("soft", 0, Digits),
+            ("hard", 0, Digits),
         ])),
     ),
     ("user", 0, Text),
@@ -411,8 +413,8 @@ fn check(field: &Field<'_>, shape: &Shape, out: &mut Validation) {
     let is_map = value.is_map();
 
     match shape {
-        Text | Duration | Size | OneOf(_) | Integer | Count | Number | Amount | TextOrNumber
-        | Bool => check_scalar(field, shape, out),
+        Text | Duration | Size | OneOf(_) | Integer | Digits | Count | Number | Amount
+        | TextOrNumber | Bool => check_scalar(field, shape, out),
 
         // Modifiers of another shape.
         Nullable(_) if value.is_null() => {}
@@ -478,7 +480,7 @@ fn check(field: &Field<'_>, shape: &Shape, out: &mut Validation) {
         TextOrList | TextOrMap(_) | TextOrOpenMap(..) | FileReference => check(field, &Text, out),
         TextsOrNamed(_) => check(field, &List(&Text), out),
         TextOrNumberOrMap(_) => check(field, &TextOrNumber, out),
-        IntegerOrCompleteMap(_) => check(field, &Integer, out),
+        IntegerOrCompleteMap(_) => check(field, &Digits, out),
         External => check(field, &Bool, out),
 
         ListOrMap if is_list => check(field, &Unique(&List(&Text)), out),
@@ -622,7 +624,8 @@ fn find_scalar_problem(value: &Yaml, shape: &Shape) -> Option<String> {
             return Some(format!("is {text}, but must not be negative"));
         }
         Text | Duration | Size | OneOf(_) => is_text,
-        Integer | Count => {
+        Digits if is_plain && integer(text).is_none() && !is_redacted(text) => false,
+        Integer | Digits | Count => {
             (is_plain && whole_number(text).is_some())
                 || (is_from_variable && text.parse::<i64>().is_ok())
                 || is_redacted(text)
@@ -664,7 +667,7 @@ fn as_legacy_boolean(value: &Yaml) -> Option<Yaml> {
 /// The description of a scalar shape, and a hint for a scalar of another type.
 fn describe_shape(shape: &Shape) -> (&'static str, &'static str) {
     match shape {
-        Integer | Count => ("a whole number without quotes", ""),
+        Integer | Digits | Count => ("a whole number without quotes", ""),
         Number | Amount => ("a number", ""),
         TextOrNumber => ("a string, a number or empty", "; put it in quotes"),
         Bool => ("true or false without quotes", ""),
