@@ -259,9 +259,13 @@ impl Conversation<'_> {
         self.say_indented(line.trim_end());
     }
 
-    /// A remedy states the impact of its main steps only, so the impact of an alternative is derived from its steps.
+    /// A remedy states the impact of its main steps only, so that of an alternative or of a first part is derived from its steps.
     fn describe_impact(&self, remedy: &Remedy, plan: &Plan) -> String {
-        let applies_main_steps = plan.here.first() == remedy.steps.first();
+        let leaves_riskier_step = plan
+            .open_steps()
+            .iter()
+            .any(|step| Level::of(step) > plan.level());
+        let applies_main_steps = plan.here.first() == remedy.steps.first() && !leaves_riskier_step;
         // For a forced cluster, `Plan::of` has put the right impact into the remedy.
         let forces_cluster = plan.lost_managers().is_some();
         if applies_main_steps || forces_cluster {
