@@ -1,9 +1,9 @@
-//! What a command does without an option: it asks where visitors do, reads all of a release, and repeats no job.
+//! What a command does without an option: it asks where visitors do, reads all of a release, repeats no job, and blocks no step in vain.
 
 use crate::costs::{shell, swarm};
 use crate::doctor::install;
 use crate::needs_a_lab;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use swarm_lab::{Lab, Node};
 
 const CREATE: &str = "docker service create -q --no-resolve-image --stop-grace-period 1s";
@@ -120,4 +120,62 @@ fn each_log_of_a_large_release_is_read() {
     std::fs::write(&copy, node.read_file("/root/all.tar.zst").unwrap()).unwrap();
     let hosts = swarm_doctor::examine::read_hosts(&[copy.path().to_owned()]).unwrap();
     assert_eq!(hosts[0].snapshot.hosts[0].clients.items().len(), SERVICES);
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_preflight_is_not_blocked_by_what_its_step_does_not_need() {
+    needs_a_lab!();
+    let lab = swarm(1, 1);
+    let (manager, worker) = (lab.node("node1"), lab.node("node2"));
+    let stack = "services: {web: {image: 'lab/busybox:1', command: sleep 1d, deploy: {endpoint_mode: dnsrr, placement: {constraints: [node.role==manager]}}}}";
+    manager.write_file("/root/shop.yml", stack).unwrap();
+    shell(
+        manager,
+        "docker stack deploy --resolve-image never -c /root/shop.yml shop",
+    );
+    lab.wait("a settled swarm", Duration::from_mins(3), || {
+        Ok(!doctor(manager, "run").1.contains("Starting"))
+    })
+    .unwrap();
+
+    worker.stop_engine().unwrap();
+    worker.start_engine(&[]).unwrap();
+    let (began, mut was_settling) = (Instant::now(), false);
+    while began.elapsed() < Duration::from_secs(15) {
+        let (_, said) = doctor(manager, "preflight /root/shop.yml --stack-name shop");
+        assert!(!said.contains("node2 has just started"), "{said}");
+        was_settling |= doctor(manager, "run").1.contains("node2 has just started");
+    }
+    assert!(was_settling);
+
+    let on_worker = format!("{CREATE} -d --restart-delay 1s --constraint node.role==worker");
+    shell(
+        manager,
+        &format!(
+            "{on_worker} --name typo lab/busybox:1 nosuch; {on_worker} --name crash lab/busybox:1 false"
+        ),
+    );
+    let checks = [
+        "service/container-not-started",
+        "service/crashing-container",
+    ];
+    let is_error = |said: &str, check| {
+        said.contains(&format!("error (high) {check}"))
+            || said.contains(&format!("error (medium) {check}"))
+    };
+    lab.wait("both failures", Duration::from_mins(2), || {
+        let (_, said) = doctor(worker, "run -o short");
+        Ok(checks.iter().all(|check| is_error(&said, check)))
+    })
+    .unwrap();
+    shell(worker, "docker swarm leave");
+    let (_, said) = doctor(
+        worker,
+        &format!("preflight --join {}:2377 -o short", manager.address()),
+    );
+    assert!(
+        said.contains(checks[0]) && !checks.iter().any(|check| is_error(&said, check)),
+        "{said}"
+    );
 }

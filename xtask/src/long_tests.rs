@@ -5,7 +5,7 @@ use std::time::Duration;
 /// The long live tests, by the start of their names, with the seconds that each takes beside the others.
 ///
 /// They need only what each run installs. `cargo xtask test` prints the real times.
-pub(crate) const LIVE: [(&str, u64); 34] = [
+pub(crate) const LIVE: [(&str, u64); 35] = [
     ("all_nodes::the_swarm_itself_examines_every_node", 80),
     ("all_nodes::under_sudo_one_connection", 70),
     ("blind::a_broken_server_never_passes", 240),
@@ -14,6 +14,7 @@ pub(crate) const LIVE: [(&str, u64); 34] = [
     ("daemon_json::a_generated_file_is_refused", 100),
     ("daemon_json::the_installed_dockerd_decides", 150),
     ("defaults::a_listed_site_fails", 50),
+    ("defaults::a_preflight_is_not_blocked", 120),
     ("defaults::an_undo_runs_no_job", 80),
     ("defaults::each_log_of_a_large_release", 120),
     ("deployment::only_the_last_deployment_counts", 80),

@@ -8,7 +8,9 @@ use swarm_model::freshness;
 use swarm_model::phrase::because;
 use swarm_model::tasks::missing_image::is_missing_image;
 use swarm_model::tasks::present::got_to_its_image;
-use swarm_model::{CheckContext, CheckResult, Effect, Evidence, Findings, Step, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Effect, Evidence, Findings, Severity, Step, Subject, Target,
+};
 
 check! {
     /// The engine of a node fails again and again to start containers of tasks.
@@ -167,6 +169,10 @@ fn report(repeated: RepeatedFailure<'_>, log: &Sourced<Log>, host: &Host, out: &
         summary,
         Evidence::log(log, last),
     );
+    // The service is gone from a node that has left, but a fault of the host would meet the next one.
+    if host.is_outside_swarm() {
+        finding.severity(Severity::Warning);
+    }
     finding.logged_service = last.fields.get("service.id").map(|id| id.as_str().into());
     finding.logged_task = last.fields.get("task.id").map(|id| id.as_str().into());
     finding.known_error(&known).remedy(

@@ -60,7 +60,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     // If a manager's list of tasks is known, `service/crash-loop` reports these exits.
     let is_task_list_known = ctx.snapshot.tasks.get().is_ok();
-    if is_task_list_known {
+    if is_task_list_known || host.is_outside_swarm() {
         return Ok(());
     }
 

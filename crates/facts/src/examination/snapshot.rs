@@ -400,6 +400,13 @@ impl Host {
         }
     }
 
+    /// Whether its engine says that it is in no swarm, so that what it has logged as a member is over.
+    pub fn is_outside_swarm(&self) -> bool {
+        self.info
+            .peek()
+            .is_some_and(|info| info.swarm.state == LocalState::Inactive)
+    }
+
     /// Its node ID: by its engine while it is a member, else by its certificate.
     pub fn own_id(&self) -> Option<NodeId> {
         // The ID only serves to leave this node out of peers and remedies, so checks need not declare these facts.

@@ -3,14 +3,17 @@
 use crate::judge::stages::Case;
 use crate::judge::{Cause, Verdict};
 use std::collections::BTreeSet;
-use swarm_facts::{FactGroup, NodeName, Snapshot};
+use swarm_facts::{FactGroup, GapReason, NodeName, Snapshot};
 use swarm_model::Subject;
 use swarm_model::placement::{accepts_tasks, satisfies_constraints};
+use swarm_model::settling::Settling;
 
 /// What a release does not need.
 pub(in crate::judge::stages) struct Unneeded {
     pub(in crate::judge::stages) causes: Vec<Cause>,
     idle_nodes: BTreeSet<NodeName>,
+    /// Whether the swarm is settling only because such nodes have restarted.
+    settles_elsewhere: bool,
 }
 
 /// The causes that count. If the question is about a release, the others are returned apart.
@@ -24,7 +27,17 @@ pub(super) fn needed(causes: Vec<Cause>, case: Case<'_, '_>) -> (Vec<Cause>, Opt
         is_apart(&cause.finding.subject, &idle_nodes)
             && cause.findings().all(|it| judges_running_swarm(&it.check))
     });
-    (kept, Some(Unneeded { causes, idle_nodes }))
+    let settling = Settling::new(case.ctx);
+    let settles_elsewhere = settling.awaited().next().is_some()
+        && settling.awaited().all(|node| idle_nodes.contains(node));
+    (
+        kept,
+        Some(Unneeded {
+            causes,
+            idle_nodes,
+            settles_elsewhere,
+        }),
+    )
 }
 
 impl Unneeded {
@@ -36,9 +49,11 @@ impl Unneeded {
         };
         let is_open_only_elsewhere = verdict.is_open()
             && judges_running_swarm(&verdict.check)
-            && verdict
-                .open()
-                .all(|(subject, _)| is_apart(subject, &self.idle_nodes));
+            && verdict.open().all(|(subject, gap)| {
+                let is_starting =
+                    *subject == Subject::Cluster && matches!(gap.why, GapReason::Starting { .. });
+                is_apart(subject, &self.idle_nodes) || (is_starting && self.settles_elsewhere)
+            });
         !has_finding_in(kept) && (has_finding_in(&self.causes) || is_open_only_elsewhere)
     }
 }
