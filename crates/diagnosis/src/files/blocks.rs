@@ -112,6 +112,13 @@ struct Block {
     is_called_daemon_json: bool,
 }
 
+impl Block {
+    fn may_be_daemon_json(&self) -> bool {
+        let has_keys = self.text.starts_with('{') && self.text.contains(':');
+        (self.is_called_daemon_json && has_keys) || is_options_but_for_commas(&self.text)
+    }
+}
+
 impl Splitter {
     pub(super) fn add(&mut self, number: u32, line: &str) {
         let line = &*without_colours(line);
@@ -234,7 +241,7 @@ impl Splitter {
                 "line {mark} looks like {}, but its block is larger than 1 MiB, which is the limit for settings; {ADVICE}",
                 kind.noun()
             )),
-            (None, None) if is_options_but_for_commas(&block.text) || (block.is_called_daemon_json && block.text.starts_with('{') && block.text.contains(':')) => {
+            (None, None) if block.may_be_daemon_json() => {
                 self.found.add_refused(FileKind::DaemonJson, first, first, &block.text);
             }
             (None, None) if has_resources(&block.text) => self.resources = Some(first),

@@ -325,11 +325,11 @@ fn encode_file(config: &StackResource, directory: &str) -> Option<String> {
 
 /// Whether this host resolves the names of servers; a name without an answer in time is left out.
 async fn resolve_servers(names: &BTreeSet<String>) -> BTreeMap<String, bool> {
-    let lookups = names.iter().take(MAX_SERVERS).cloned().map(async |name| {
-        let found = tokio::time::timeout(LOOKUP_TIMEOUT, lookup::addresses_of(&name))
+    let lookups = names.iter().take(MAX_SERVERS).map(async |name| {
+        let found = tokio::time::timeout(LOOKUP_TIMEOUT, lookup::addresses_of(name))
             .await
             .ok()?;
-        Some((name, found.is_ok_and(|addrs| !addrs.is_empty())))
+        Some((name.clone(), found.is_ok_and(|addrs| !addrs.is_empty())))
     });
     futures_util::future::join_all(lookups)
         .await
