@@ -292,6 +292,9 @@ fn changes_between_the_plan_and_the_answer_lose_nothing() {
     // Whether the request took effect is visible in the engine only.
     assert!(!history().contains("interrupted"), "{}", history());
     node.start_engine(&[]).unwrap();
+    // The doctor outlives its terminal until it has cleaned up.
+    node.shell("flock -w 30 /var/lib/swarm-doctor/lock true", &[])
+        .unwrap();
     let after = node
         .exec(&["swarm-doctor", "run", "--fix=safe", "--yes"])
         .unwrap();
