@@ -1,14 +1,18 @@
-//! The subset of the fault bench that CI runs. `cargo xtask faults` runs all faults.
+//! The subset of the fault bench that CI runs, a quarter on each commit. `cargo xtask faults` runs all faults.
 
 use crate::needs_a_lab;
 use std::path::Path;
 use swarm_bench::{Bench, Fault, Outcome, Verdict, faults, table};
+use swarm_harness::sweep;
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
 fn each_fault_is_the_first_finding_and_undone_there_is_none() {
     needs_a_lab!();
-    let outcomes = passed(|fault| fault.ci.then_some(fault), false);
+    let outcomes = passed(
+        |all| sweep::share_of_commit(all.into_iter().filter(|fault| fault.ci)),
+        false,
+    );
     // If the bench skips everything, nothing was tested.
     assert!(
         outcomes
@@ -22,12 +26,11 @@ fn each_fault_is_the_first_finding_and_undone_there_is_none() {
 fn the_printed_remedy_connects_a_cluster_of_real_nifi() {
     needs_a_lab!();
     let outcomes = passed(
-        |fault| {
-            if fault.name == "nifi/web-host-is-service" {
-                fault.with_remedy()
-            } else {
-                None
-            }
+        |mut all| {
+            all.retain(|fault| fault.name == "nifi/web-host-is-service");
+            all.into_iter()
+                .filter_map(|fault| fault.with_remedy())
+                .collect()
         },
         true,
     );
@@ -35,13 +38,9 @@ fn the_printed_remedy_connects_a_cluster_of_real_nifi() {
 }
 
 /// Runs the chosen faults, with their fixes or with their remedies as printed; none may fail.
-fn passed(choose: impl Fn(Fault) -> Option<Fault>, as_printed: bool) -> Vec<Outcome> {
+fn passed(choose: impl Fn(Vec<Fault>) -> Vec<Fault>, as_printed: bool) -> Vec<Outcome> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("faults");
-    let faults: Vec<_> = faults(&folder)
-        .unwrap()
-        .into_iter()
-        .filter_map(choose)
-        .collect();
+    let faults = choose(faults(&folder).unwrap());
     let bench = Bench {
         doctor: swarm_harness::built_doctor(),
         engines: Vec::new(),

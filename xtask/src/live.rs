@@ -1,6 +1,7 @@
 //! Runs the tests on real engines, several at a time. Each test runs once.
 
 use crate::failed_starts::FailedStarts;
+use crate::turn::Commit;
 use crate::{long_tests, skips};
 use anyhow::{Context, Result, anyhow, ensure};
 use serde_json::Value;
@@ -10,6 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 use std::time::Instant;
 use std::{env, fs, thread};
+use swarm_harness::sweep::TURN;
 
 /// The test programs with live tests, each with the filter that selects them.
 const PROGRAMS: [(&str, &str); 2] = [("live", ""), ("lifecycle", "live::")];
@@ -49,7 +51,7 @@ pub(crate) fn live(part: &str) -> Result<()> {
     ensure!(!tests.is_empty(), "no live test has {part:?} in its name");
 
     skips::clear()?;
-    run(&tests, Shown::AllOutput).and(skips::report())
+    run(&tests, Shown::AllOutput, None).and(skips::report())
 }
 
 /// Which output of the tests is printed.
@@ -145,7 +147,7 @@ fn rank(name: &str) -> usize {
 }
 
 /// Runs every test, whatever the others do. The error names each test that failed.
-pub(crate) fn run(tests: &[LiveTest], shown: Shown) -> Result<()> {
+pub(crate) fn run(tests: &[LiveTest], shown: Shown, commit: Option<Commit>) -> Result<()> {
     let at_once = tests_at_once()?;
     println!("running {} live tests, {at_once} at a time", tests.len());
 
@@ -154,7 +156,7 @@ pub(crate) fn run(tests: &[LiveTest], shown: Shown) -> Result<()> {
     let (failures, failed) = mpsc::channel();
     let work = || {
         while let Some(test) = tests.get(next.fetch_add(1, Ordering::Relaxed)) {
-            if let Err(error) = test.run(shown, failed_starts.path()) {
+            if let Err(error) = test.run(shown, commit, failed_starts.path()) {
                 println!("test {} ... FAILED, {error:#}", test.name);
                 failures.send(test.name.as_str()).ok();
             }
@@ -192,12 +194,13 @@ fn tests_at_once() -> Result<usize> {
 
 impl LiveTest {
     /// Runs the test. If it fails, the error has the output that was held back.
-    fn run(&self, shown: Shown, failed_starts: &Path) -> Result<()> {
+    fn run(&self, shown: Shown, commit: Option<Commit>, failed_starts: &Path) -> Result<()> {
         let mut test = Command::new(&self.program);
         test.args(["--ignored", "--exact", &self.name, "--nocapture"])
             .current_dir(&self.folder);
         test.env(swarm_harness::SKIPS, skips::file());
         test.env(swarm_lab::FAILED_STARTS, failed_starts);
+        test.envs(commit.map(|commit| (TURN, commit.to_string())));
         if shown == Shown::AllOutput {
             return xtask::run(&mut test);
         }
@@ -251,7 +254,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let tests = ["unsteady", "absent", "steady"].map(|name| stand_in(name, folder.path()));
 
-        let error = run(&tests, Shown::Failures).unwrap_err();
+        let error = run(&tests, Shown::Failures, None).unwrap_err();
 
         assert_eq!(error.to_string(), "failed: absent, unsteady");
         let started = fs::read_to_string(folder.path().join("started")).unwrap();

@@ -5,7 +5,7 @@ use std::time::Duration;
 /// The long live tests, by the start of their names, with the seconds that each takes beside the others.
 ///
 /// They need only what each run installs. `cargo xtask test` prints the real times.
-pub(crate) const LIVE: [(&str, u64); 35] = [
+pub(crate) const LIVE: [(&str, u64); 38] = [
     ("all_nodes::the_swarm_itself_examines_every_node", 80),
     ("all_nodes::under_sudo_one_connection", 70),
     ("blind::a_broken_server_never_passes", 240),
@@ -27,10 +27,13 @@ pub(crate) const LIVE: [(&str, u64); 35] = [
     ),
     ("force_new_cluster::an_engine_whose_gossip_is_dead", 130),
     ("healthy::managers_of_newer_engines", 160),
+    ("lasting::a_disabled_engine_is_started", 60),
+    ("lasting::a_second_address_outlasts", 70),
     ("members::a_manager_that_moved_is_demoted_by_another", 360),
     ("merged::three_bundles_give_the_root_cause", 160),
     ("moved::a_manager_that_was_initialised_again", 100),
     ("moved::a_second_manager_with_the_address", 80),
+    ("moved::all_nodes_come_up_in_another_subnet", 110),
     ("moved::one_of_two_managers_leaves", 140),
     ("moved::the_only_manager_gets_its_old_address_back", 70),
     ("moved::the_only_manager_moves", 100),

@@ -220,7 +220,9 @@ fn live_tests_beside(turn: &Turn, steps: &Steps, work: impl FnOnce() + Send) -> 
             }
             work();
         });
-        steps.run("live tests", || live::run(&tests, live::Shown::Failures));
+        steps.run("live tests", || {
+            live::run(&tests, live::Shown::Failures, turn.commit)
+        });
     });
 
     let names = tests.into_iter().map(|test| test.name);

@@ -67,7 +67,7 @@ fn head_of(checkout: &Path) -> Option<String> {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Turn {
     /// Without one, every test is chosen.
-    commit: Option<Commit>,
+    pub(crate) commit: Option<Commit>,
     chosen: Vec<LongTest>,
     left_out: Vec<LongTest>,
 }

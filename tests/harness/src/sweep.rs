@@ -78,9 +78,15 @@ pub fn select<T>(inputs: impl IntoIterator<Item = T>) -> Vec<T> {
 
 /// The part of its inputs that a slow sweep takes on this commit. Without a commit, and in a sample, it takes all that it is given.
 pub fn in_turn<T>(inputs: impl IntoIterator<Item = T>) -> Vec<T> {
-    let commit = env::var(TURN)
-        .ok()
-        .filter(|_| Breadth::current() == Breadth::Full);
+    match Breadth::current() {
+        Breadth::Full => share_of_commit(inputs),
+        Breadth::Sample | Breadth::All => inputs.into_iter().collect(),
+    }
+}
+
+/// The quarter of the inputs that belongs to this commit, or all of them without one.
+pub fn share_of_commit<T>(inputs: impl IntoIterator<Item = T>) -> Vec<T> {
+    let commit = env::var(TURN).ok();
     match commit.and_then(|id| usize::from_str_radix(&id, 16).ok()) {
         Some(commit) => inputs
             .into_iter()
