@@ -7,7 +7,7 @@ use std::time::Duration;
 use std::{env, fmt};
 use swarm_harness::sweep::TURN;
 
-/// What the long tests may add to a run. The rest of it takes 45 to 53 minutes on two cores.
+/// What the long tests may add to a run. The rest of it takes about 43 minutes on two cores.
 const BUDGET: Duration = Duration::from_secs(9 * 60);
 
 /// The part of it that live tests may take. They start too early for a slow host to leave them out, as it does with stories.
