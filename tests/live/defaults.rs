@@ -128,7 +128,7 @@ fn a_preflight_is_not_blocked_by_what_its_step_does_not_need() {
     needs_a_lab!();
     let lab = swarm(1, 1);
     let (manager, worker) = (lab.node("node1"), lab.node("node2"));
-    let stack = "services: {web: {image: 'lab/busybox:1', command: sleep 1d, deploy: {endpoint_mode: dnsrr, placement: {constraints: [node.role==manager]}}}}";
+    let stack = "version: '3.8'\nservices: {web: {image: 'lab/busybox:1', command: sleep 1d, deploy: {endpoint_mode: dnsrr, placement: {constraints: [node.role==manager]}}}}";
     manager.write_file("/root/shop.yml", stack).unwrap();
     shell(
         manager,
