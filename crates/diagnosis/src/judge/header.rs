@@ -81,11 +81,6 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
     let info = host.and_then(|host| host.info.get().ok());
     let version = host.and_then(|host| host.version.get().ok());
     let os = host.and_then(|host| host.os.get().ok());
-    let is_inactive = |host: &Host| {
-        host.info
-            .peek()
-            .is_some_and(|info| info.swarm.state == LocalState::Inactive)
-    };
     let vantage = host.map(Host::vantage).unwrap_or_default();
 
     // Through the API no node is examined from inside, which a note of the report already says.
@@ -104,7 +99,7 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
             .cloned(),
         api: version.map(|version| version.api.clone()),
         role: describe_role(snapshot),
-        is_outside_swarm: info.is_some() && snapshot.hosts.iter().all(is_inactive),
+        is_outside_swarm: info.is_some() && snapshot.hosts.iter().all(Host::is_outside_swarm),
         node_id: host.and_then(particulars::node_id),
         cluster_id: host.and_then(particulars::cluster_id),
         node_addr: info.and_then(|info| Some(info.swarm.node_addr?.to_string())),
