@@ -115,6 +115,11 @@ pub(super) fn is_significant(line: &str) -> bool {
         && line != "---"
 }
 
+pub(super) fn first_significant_line(text: &str) -> &str {
+    let mut lines = text.lines().map(str::trim);
+    lines.find(|it| is_significant(it)).unwrap_or_default()
+}
+
 fn has_only_options(object: &Map<String, Value>) -> bool {
     !object.is_empty() && first_other_key(object).is_none()
 }
@@ -139,11 +144,10 @@ pub(super) fn is_own_option(word: &str) -> bool {
 
 /// Whether the text begins as an object, and has such an option as a key.
 pub(super) fn has_own_option(text: &str) -> bool {
-    let first = text.lines().map(str::trim).find(|it| is_significant(it));
     let pieces = Vec::from_iter(text.split(['"', '\'', '“', '”']));
     let is_key =
         |[word, after]: &[&str; 2]| is_own_option(word) && after.trim_start().starts_with(':');
-    first.is_some_and(|it| it.starts_with('{')) && pieces.array_windows().any(is_key)
+    first_significant_line(text).starts_with('{') && pieces.array_windows().any(is_key)
 }
 
 /// dockerd also logs its options.

@@ -1,8 +1,8 @@
 //! A block that no parser accepts never passes if it has a line that settings have. The parser says where it fails.
 
 use super::kind::{
-    FileKind, can_only_be_hosts_entry, first_other_key, has_own_option, has_time, is_nifi_property,
-    is_options_but_for_commas, is_own_option, is_significant,
+    FileKind, can_only_be_hosts_entry, first_other_key, first_significant_line, has_own_option,
+    has_time, is_nifi_property, is_options_but_for_commas, is_own_option,
 };
 use serde::Deserialize;
 use serde_json::{Deserializer, Map, Value};
@@ -44,15 +44,13 @@ impl FileKind {
 
     /// Why the parser of this kind refuses a block.
     pub(super) fn refusal(self, block: &str) -> Refusal {
-        let first = block.lines().map(str::trim).find(|it| is_significant(it));
-        let first = first.unwrap_or_default();
         match self {
             Self::Stack => refusal_of_stack(block),
             Self::DaemonJson => refusal_of_json(block),
             Self::NifiProperties | Self::Hosts => Refusal {
                 line: self.first_other_line(block).unwrap_or(1),
                 why: "it is no entry".into(),
-                is_inside: is_nifi_property(first),
+                is_inside: is_nifi_property(first_significant_line(block)),
             },
         }
     }
@@ -87,19 +85,12 @@ fn refusal_of_json(block: &str) -> Refusal {
                 .position(|line| line.contains(&format!("{key:?}")));
             (index.unwrap_or(0) + 1, "dockerd has no such option".into())
         }
+        // The message for a value of the wrong type quotes it.
+        Err(error) if error.is_data() => (error.line(), "it is no object".into()),
         Err(error) => {
             let message = error.to_string();
             let why = message.split(" at line ").next().unwrap_or_default();
-            // The message for a value of the wrong type quotes it.
-            (
-                error.line(),
-                if error.is_data() {
-                    "it is no object"
-                } else {
-                    why
-                }
-                .to_owned(),
-            )
+            (error.line(), why.to_owned())
         }
     };
     Refusal {

@@ -28,6 +28,7 @@ pub fn name_of(path: &std::path::Path) -> String {
         name => name.into_owned(),
     }
 }
+
 /// The files that are read in a mounted folder. Others there may hold keys.
 pub const IN_FOLDERS: [&str; 6] = [
     "nifi.properties",
