@@ -160,11 +160,14 @@ fn a_value_is_read_as_its_program_reads_it() {
         0,
         "No fault found",
     );
-    for text in [
-        format!("version:\n{STACK}"),
-        format!("{STACK}    ulimits: {{nproc: 1.0}}\n"),
+    for (text, words) in [
+        (format!("version:\n{STACK}"), "must be a string or a number"),
+        (
+            format!("{STACK}    ulimits: {{nproc: 1.0}}\n"),
+            "whole number",
+        ),
     ] {
-        expect_of("stack.yml", text, 1, "stack/malformed");
+        expect_of("stack.yml", text, 1, words);
     }
     for items in [r#""gpu=2", "gpu=3""#, r#""gpu=a", "gpu=3""#, r#""gpu=-1""#] {
         expect_of(
@@ -333,20 +336,24 @@ fn a_fenced_block_is_what_all_of_it_says() {
         "my setup:\n  services:\n    shop: {}\n",
         "service:\n  web:\n    image: web:1\n",
         "     1\tservices:\n     2\t  web: {}\n",
+        "services:\n  web:\n    image: a\n   ports: []\n",
+        "{\n  \"max-size\": \"10m\"\n}\n",
+        "{\n  \"mtu\": 1400\n",
     ] {
         expect_of("paste.md", fenced(block), 3, "does not fit");
     }
-    for (block, check) in [
-        (
-            "services:\n  web:\n    image: a\n   ports: []\n",
-            "stack/malformed",
-        ),
-        ("{\n  \"mtu\": 1400,\n}\n", "daemon-json-malformed"),
-        ("{\n  \"live_restore\": true,\n}\n", "daemon-json-malformed"),
-        ("{\n  'live-restore': false\n}\n", "daemon-json-malformed"),
+    for block in [
+        "{\n  \"mtu\": 1400,\n}\n",
+        "{\n  \"mtu\": 1400\n  \"debug\": true\n}\n",
+        "{\n  // for the VPN\n  mtu: 1400\n}\n",
+        "{\n  “mtu”: 1400\n}\n",
+        "{\n  \"live_restore\": true,\n}\n",
+        "{\n  'live-restore': false\n}\n",
     ] {
-        expect_of("paste.md", fenced(block), 1, check);
+        expect_of("paste.md", fenced(block), 1, "daemon-json-malformed");
+        expect_of("paste", block, 1, "daemon-json-malformed");
     }
+    expect_of("paste", "{\"mtu\":\n".repeat(50_000), 2, "does not fit");
     let error = "nifi.web.http.port=8080\njava.lang.OutOfMemoryError: Java heap space\n";
     expect_of("nifi.properties", error, 1, "OutOfMemoryError");
 }
@@ -377,6 +384,8 @@ fn the_output_of_other_commands_is_no_settings() {
         format!("$ cat > a.yml <<EOF\n{STACK}    command: scp a root@b:/srv/${{A:-a}}\nEOF\n");
     for output in [
         "$ ip route\ndefault via 10.1.0.1 dev eth0\n10.1.0.1 dev eth0 scope link\n",
+        "$ fping a b\n10.1.0.1 is alive\n10.1.0.2 is alive\n",
+        "$ ip neigh\n10.1.0.1 dev eth0 FAILED\n10.1.0.2 dev eth0 FAILED\n",
         "$ firewall-cmd --list-all\npublic\n  services: cockpit ssh\n",
         "$ tail a.log\n{\"ts\":1.5,\"request\":{\"tls\":{}}}\n",
     ] {
@@ -415,8 +424,7 @@ fn a_part_of_a_file_is_neither_blamed_nor_passed() {
         "$ cat b.yml\nservices:\n  web:\n    image: web:1ubuntu@a:~$ ls\n",
         "$ cat b.yml\nservices:\n  web:\n    image: web:1[root@a ~]# ls\n",
         "$ cat b.yml\nservices:\n  a:\n    image: a:1\n---\nservices: 1\n",
-        "$ fping a b\n10.1.0.1 is alive\n10.1.0.2 is alive\n",
-        "$ ip neigh\n10.1.0.1 dev eth0 FAILED\n10.1.0.2 dev eth0 FAILED\n",
+        "```\n10.0.1.5 tasks.api\n10.0.1.6 tasks.api\n```\n",
         "$ ./status\n10.1.0.1 up\n10.1.0.2 up\n",
         "$ cat alert\n{\n\"status\": 1,\n\"labels\": {},\n",
         "$ cat daemon.json\n{\"max-size\": \"10m\"}\n",
@@ -441,7 +449,7 @@ fn an_object_with_a_foreign_key_is_judged_only_by_the_name_of_its_file() {
     );
     expect_of("node1.json", object, 1, "engine/daemon-json-refused");
     for other in [
-        "{\n\"port\": 80,\n\"debug\": true\n}",
+        "{\n\"port\": 80,\n\"dependencies\": {\"debug\": \"4\"}\n}",
         "{\n// strict\n\"compilerOptions\": {}\n}",
         "$ docker inspect a\n[]",
         "{\n\"SecurityOpt\": [\"no-new-privileges\"],\n\"Source\": \"/data-root\"\n}",

@@ -1,12 +1,13 @@
 //! Decides what kind of settings a file holds, by its name or by a parser that accepts all of it.
 
+use super::refused::has_option;
+use jsonc_parser::{ParseOptions, parse_to_serde_value};
 use serde_json::{Map, Value};
 use std::net::IpAddr;
 use std::path::Path;
 use swarm_checks::engine::{is_daemon_option, resembles_daemon_option};
 use swarm_facts::app::logical_lines;
 use swarm_facts::parse::stack_error;
-use swarm_facts::repair_json;
 
 /// The kinds of configuration that can be examined without an engine. Any other file may be a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,9 +62,8 @@ impl Named {
             Self::Settings(kind) => Some(*kind),
             Self::Text => None,
             Self::Json | Self::Nothing if text.trim() == "{}" => Some(FileKind::DaemonJson),
-            Self::Json => FileKind::parsed(text).or_else(|| {
-                (has_own_option(text) && !is_json_log(text)).then_some(FileKind::DaemonJson)
-            }),
+            Self::Json => FileKind::parsed(text)
+                .or_else(|| is_faulty_daemon_json(text).then_some(FileKind::DaemonJson)),
             Self::Nothing => FileKind::parsed(text),
         }
     }
@@ -76,12 +76,12 @@ impl FileKind {
 
         if text.contains("services") && stack_error(text).is_none() {
             Some(Self::Stack)
-        } else if serde_json::from_str(text).is_ok_and(|object| has_only_options(&object)) {
+        } else if is_object_of_options(text) {
             Some(Self::DaemonJson)
         } else if consists_of_entries(Self::NifiProperties) && has_nifi_property(text) {
             Some(Self::NifiProperties)
         } else {
-            (consists_of_entries(Self::Hosts) && text.lines().any(can_only_be_hosts_entry))
+            (consists_of_entries(Self::Hosts) && text.lines().any(names_localhost))
                 .then_some(Self::Hosts)
         }
     }
@@ -115,13 +115,31 @@ pub(super) fn is_significant(line: &str) -> bool {
         && line != "---"
 }
 
-pub(super) fn first_significant_line(text: &str) -> &str {
-    let mut lines = text.lines().map(str::trim);
-    lines.find(|it| is_significant(it)).unwrap_or_default()
+/// Also reads JSON with the mistakes that people make, such as a comment or a comma too many. The checks then name them.
+fn parse_json(text: &str) -> Option<Value> {
+    parse_to_serde_value(&text.replace(['“', '”'], "\""), &ParseOptions::default()).ok()
 }
 
-fn has_only_options(object: &Map<String, Value>) -> bool {
-    !object.is_empty() && first_other_key(object).is_none()
+/// A comment above the brace need not be a part of the file.
+fn is_object_of_options(text: &str) -> bool {
+    text.trim_start().starts_with('{')
+        && matches!(parse_json(text), Some(Value::Object(it)) if !it.is_empty() && first_other_key(&it).is_none())
+}
+
+/// For a `.json`. Without an option it is the file of another program, and with a whole object in a line it is a log.
+fn is_faulty_daemon_json(text: &str) -> bool {
+    let has_option = match parse_json(text) {
+        Some(Value::Object(object)) => object.keys().any(|key| is_daemon_option(key)),
+        Some(_) => false,
+        None => text.lines().any(has_option),
+    };
+    has_option && !text.lines().any(|line| record(line).is_some())
+}
+
+/// The object that fills a line.
+pub(super) fn record(line: &str) -> Option<Map<String, Value>> {
+    line.starts_with('{')
+        .then(|| serde_json::from_str(line).ok())?
 }
 
 /// The first key that is no option of dockerd, not even a misspelled one.
@@ -129,32 +147,6 @@ pub(super) fn first_other_key(object: &Map<String, Value>) -> Option<&str> {
     let mut entries = object.iter();
     let (key, _) = entries.find(|(key, value)| !resembles_daemon_option(key, value))?;
     Some(key)
-}
-
-/// Whether the text would be an object of options, if its commas were right.
-pub(super) fn is_options_but_for_commas(text: &str) -> bool {
-    let repaired = repair_json(text).and_then(|(text, _)| serde_json::from_str(&text).ok());
-    repaired.is_some_and(|object| has_only_options(&object))
-}
-
-/// Other programs have `debug` and `labels` too, but no `live-restore`.
-pub(super) fn is_own_option(word: &str) -> bool {
-    word.contains('-') && is_daemon_option(word)
-}
-
-/// Whether the text begins as an object, and has such an option as a key.
-pub(super) fn has_own_option(text: &str) -> bool {
-    let pieces = Vec::from_iter(text.split(['"', '\'', '“', '”']));
-    let is_key =
-        |[word, after]: &[&str; 2]| is_own_option(word) && after.trim_start().starts_with(':');
-    first_significant_line(text).starts_with('{') && pieces.array_windows().any(is_key)
-}
-
-/// dockerd also logs its options.
-fn is_json_log(text: &str) -> bool {
-    ["\"msg\"", "\"message\"", "\"MESSAGE\"", "\"log\""]
-        .iter()
-        .any(|key| text.contains(key))
 }
 
 /// Whether a line has a time of day, as those of a log do.
@@ -190,19 +182,9 @@ fn is_hosts_entry(line: &str) -> bool {
     host_names(line).is_some_and(|names| !names.is_empty())
 }
 
-/// Plain words after an address may also be the output of a command, such as `192.0.2.1 is alive`.
-pub(super) fn can_only_be_hosts_entry(line: &str) -> bool {
-    let names = host_names(line).unwrap_or_default();
-    let is_host = |name: &&str| *name == "localhost" || name.contains(['.', '-']);
-    names.iter().any(is_host)
-        || names
-            .first()
-            .is_some_and(|it| it.ends_with(char::is_numeric))
-}
-
-/// Whether the parser of hosts accepts the text, although it may be none.
-pub(super) fn may_be_hosts(text: &str) -> bool {
-    FileKind::Hosts.first_other_line(text).is_none() && text.lines().any(is_hosts_entry)
+/// Each whole hosts file does. The output of `getent hosts` has the same form, but only the names that were asked for.
+fn names_localhost(line: &str) -> bool {
+    host_names(line).is_some_and(|names| names.contains(&"localhost"))
 }
 
 /// The names after the address, if the line has nothing else.

@@ -6,6 +6,7 @@ mod blocks;
 mod kind;
 mod refused;
 mod settings;
+mod splitter;
 mod user_file;
 
 pub use crate::judge::of_file::{combine, with_unread};

@@ -1,20 +1,37 @@
-//! A block that no parser accepts never passes if it has a line that settings have. The parser says where it fails.
+//! The reasons to judge a block neither way. Nothing here leads to a finding: a sign only keeps its text from passing.
 
-use super::kind::{
-    FileKind, can_only_be_hosts_entry, first_other_key, first_significant_line, has_own_option,
-    has_time, is_nifi_property, is_options_but_for_commas, is_own_option,
-};
+use super::kind::{FileKind, first_other_key, has_time, is_nifi_property, record};
+use regex::Regex;
 use serde::Deserialize;
 use serde_json::{Deserializer, Map, Value};
+use std::sync::LazyLock;
 use swarm_checks::engine::is_daemon_option;
 use swarm_facts::parse::{redact_compose, stack_error};
 
-/// Where the parser fails. Lines count from the start of the block.
-pub(super) struct Refusal {
-    pub(super) line: u32,
-    pub(super) why: String,
-    /// Whether the parser fails before the settings end, or their program skips such a line. Only then is the block judged.
-    pub(super) is_inside: bool,
+type Pattern = LazyLock<Result<Regex, regex::Error>>;
+
+/// `services:`, or `image: web`.
+static STACK_LINE: Pattern =
+    LazyLock::new(|| Regex::new(r#"^["']?(?:services["']? *: *(?:$|[{#])|image["']? *:)"#));
+/// `10.0.0.5 db`, or `10.0.0.5 db.lan db`, but not `10.0.0.5 is alive`.
+static HOSTS_LINE: Pattern = LazyLock::new(|| {
+    Regex::new(
+        r"(?i-u)^\d+(?:\.\d+){3}\s+(?:[a-z]\w*|(?:localhost|[a-z]\w*[.\d-][\w.-]*)(?:\s+[\w.-]+)*)\s*(?:#|$)",
+    )
+});
+/// `"log-driver":`, in any quotes.
+static QUOTED_KEY: Pattern = LazyLock::new(|| Regex::new(r#"["'“]([a-z0-9-]+)["'”] *:"#));
+/// Three dots for lines that were left out, a second document of YAML, `# cat`, which may be a prompt or a comment, or a
+/// prompt in the last line of a file.
+static NOT_ONE_FILE: Pattern = LazyLock::new(|| {
+    Regex::new(
+        r"(?m)^[ #\[-]*\.\.\.|: \.\.\.$|^ .*\n+---\n+[a-z]|^# cat |[^ \n] +[^ \n]+@[A-Za-z0-9.-]+(?::[~/][^ \n]*| [^ \n]+\])[$#](?: |$)",
+    )
+});
+const SELECTING_COMMANDS: [&str; 4] = ["grep ", "head ", "tail ", "getent "];
+
+fn matches(pattern: &Pattern, text: &str) -> bool {
+    pattern.as_ref().is_ok_and(|it| it.is_match(text))
 }
 
 impl FileKind {
@@ -27,56 +44,32 @@ impl FileKind {
             _ => line.trim_end(),
         };
 
-        let value = line
-            .split_once(':')
-            .map_or("", |(_, value)| value.trim_start());
-        let opens_mapping = value.is_empty() || value.starts_with(['{', '#']);
-        if key_of(line) == Some("image") || (key_of(line) == Some("services") && opens_mapping) {
+        if matches(&STACK_LINE, line) {
             Some(Self::Stack)
         } else if is_nifi_property(line) {
             Some(Self::NifiProperties)
         } else if has_option(line) {
             Some(Self::DaemonJson)
         } else {
-            can_only_be_hosts_entry(line).then_some(Self::Hosts)
+            matches(&HOSTS_LINE, line).then_some(Self::Hosts)
         }
     }
 
-    /// Why the parser of this kind refuses a block.
-    pub(super) fn refusal(self, block: &str) -> Refusal {
-        match self {
-            Self::Stack => refusal_of_stack(block),
-            Self::DaemonJson => refusal_of_json(block),
-            Self::NifiProperties | Self::Hosts => Refusal {
-                line: self.first_other_line(block).unwrap_or(1),
-                why: "it is no entry".into(),
-                is_inside: is_nifi_property(first_significant_line(block)),
-            },
+    /// Where the parser of this kind fails, counted from the start of the block, and why.
+    pub(super) fn refusal(self, block: &str) -> (u32, String) {
+        match (self, self.first_other_line(block)) {
+            // The parser's error may quote a value.
+            (Self::Stack, _) => stack_error(&redact_compose(block))
+                .map_or((1, "it is no valid YAML".into()), |it| (it.line, it.what)),
+            (Self::DaemonJson, _) => refusal_of_json(block),
+            (_, line) => (line.unwrap_or(1), "it is no entry".into()),
         }
     }
 }
 
-fn refusal_of_stack(block: &str) -> Refusal {
-    // The parser's error may quote a value.
-    let error = stack_error(&redact_compose(block));
-    let (line, why) = error.map_or((1, "it is no valid YAML".into()), |it| (it.line, it.what));
-
-    let up_to_error = Vec::from_iter(block.lines().take(line as usize));
-    let is_indented = |line: &&str| line.starts_with([' ', '\t']);
-    let is_inside = up_to_error.iter().any(|it| it.starts_with("services:"))
-        && up_to_error.last().is_some_and(is_indented);
-    Refusal {
-        line,
-        why,
-        is_inside,
-    }
-}
-
-fn refusal_of_json(block: &str) -> Refusal {
+fn refusal_of_json(block: &str) -> (u32, String) {
     let mut parser = Deserializer::from_str(block);
     let object = Map::<String, Value>::deserialize(&mut parser);
-    let is_inside = object.is_err() && (has_own_option(block) || is_options_but_for_commas(block));
-
     let (line, why) = match object.and_then(|object| parser.end().map(|()| object)) {
         Ok(object) => {
             let key = first_other_key(&object).unwrap_or_default();
@@ -93,44 +86,32 @@ fn refusal_of_json(block: &str) -> Refusal {
             (error.line(), why.to_owned())
         }
     };
-    Refusal {
-        line: line as u32,
-        why,
-        is_inside,
+    (line as u32, why)
+}
+
+/// Whether a key of JSON in the line is an option of dockerd. A line with a time may be of any log, so it needs a whole object of them.
+pub(super) fn has_option(line: &str) -> bool {
+    if has_time(line) {
+        let object = line.find('{').and_then(|at| record(&line[at..]));
+        return object
+            .is_some_and(|it| !it.is_empty() && it.keys().all(|key| is_daemon_option(key)));
+    }
+    match record(line) {
+        Some(object) => object.keys().any(|key| is_daemon_option(key)),
+        None => QUOTED_KEY
+            .iter()
+            .flat_map(|key| key.captures_iter(line))
+            .any(|found| is_daemon_option(&found[1])),
     }
 }
 
-/// Whether a key of JSON in the line is an option of dockerd. dockerd logs its options too, but with a time.
-fn has_option(line: &str) -> bool {
-    if line.starts_with('{')
-        && let Ok(object) = serde_json::from_str::<Map<_, _>>(line)
-    {
-        return !has_time(line) && object.keys().any(|key| is_daemon_option(key));
-    }
-    // The quotes or the colon may be wrong.
-    let first_word = line
-        .split([' ', ':'])
-        .next()
-        .unwrap_or_default()
-        .trim_matches(['"', '\'']);
-    if is_own_option(first_word) {
-        return true;
-    }
-    let entries = match line.split_once('{') {
-        _ if line.starts_with(['"', '“']) => line,
-        Some((_, entries)) if !has_time(line) => entries,
-        // A line of a chat has a time too.
-        Some((before, _)) => return has_own_option(&line[before.len()..]),
-        None => return false,
-    };
-    entries
-        .split(['{', ','])
-        .filter_map(key_of)
-        .any(is_daemon_option)
+/// Whether a block is only a part of a file, or more than one, although a parser may accept it.
+pub(super) fn is_not_one_file(command: &str, block: &str) -> bool {
+    SELECTING_COMMANDS.iter().any(|it| command.contains(it)) || matches(&NOT_ONE_FILE, block)
 }
 
-/// The key of a line of YAML or JSON, without its quotes.
-pub(super) fn key_of(line: &str) -> Option<&str> {
-    let (key, _) = line.split_once(':')?;
-    Some(key.trim().trim_matches(['"', '\'', '“', '”']))
+/// Whether a block has the sections of a stack that its services refer to.
+pub(super) fn has_resources(block: &str) -> bool {
+    let mut lines = block.lines().map(str::trim_end);
+    lines.any(|line| ["networks:", "volumes:", "secrets:", "configs:"].contains(&line))
 }

@@ -1,7 +1,7 @@
 //! Reads a file of the user. A file of settings is taken whole, and any other is a text that may hold blocks of them.
 
-use super::blocks::Splitter;
 use super::kind::{FileKind, Named};
+use super::splitter::Splitter;
 use crate::explain::LogText;
 use std::io::{self, Read};
 use std::ops::{Range, RangeInclusive};
@@ -112,7 +112,7 @@ impl UserFile {
         let mut splitter = Splitter::default();
         let mut text = LogText::read(from, errors, |number, line| splitter.add(number, line))?;
         let blocks = splitter.finish();
-        text.settings = blocks.parsed;
+        text.settings = Vec::from_iter(blocks.settings.iter().filter_map(|it| it.lines.clone()));
         text.unread.extend(blocks.unread);
         Ok(Self {
             name,

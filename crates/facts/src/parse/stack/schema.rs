@@ -669,7 +669,7 @@ fn describe_shape(shape: &Shape) -> (&'static str, &'static str) {
     match shape {
         Integer | Digits | Count => ("a whole number without quotes", ""),
         Number | Amount => ("a number", ""),
-        TextOrNumber => ("a string, a number or empty", "; put it in quotes"),
+        TextOrNumber => ("a string or a number", "; put it in quotes"),
         Bool => ("true or false without quotes", ""),
         _ => ("a string", "; put it in quotes"),
     }
