@@ -3,6 +3,7 @@
 use crate::cli;
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::time::Duration;
 use swarm_collect::StackFile;
 use swarm_diagnosis::Examination;
 use swarm_diagnosis::judge::{Diagnosis, Extent, Verdict};
@@ -11,6 +12,9 @@ use swarm_examine::{ExtraFacts, Inquiry};
 use swarm_facts::{FactGroup, GapReason, Snapshot, Vantage};
 use swarm_model::Twin;
 use swarm_terminal::error::ExpectedError;
+
+/// Only a disk that hangs takes longer. The deadline for an engine would let a busy host change the verdict on a file.
+const MAX_READING_TIME: Duration = Duration::from_mins(1);
 
 /// Runs only the checks of stack files. `selected_by` tells the reader of the report why the others are skipped.
 pub(crate) async fn examine_stack(
@@ -50,11 +54,12 @@ pub(crate) async fn examine_offline(
         stack: Some(stack),
         ..ExtraFacts::default()
     };
-    let inquiry = Inquiry {
+    let mut inquiry = Inquiry {
         asked,
         save,
         ..Inquiry::default()
     };
+    inquiry.scope.source.check_timeout = Some(MAX_READING_TIME);
     let policy = policy.clone().covering(cli::Coverage::default());
     let (snapshot, mut diagnosis) = examine_stack(&inquiry, &policy, "--offline").await?;
     diagnosis.extent = Extent::Files(paths);

@@ -19,7 +19,7 @@ fn expect_in(folder: &Path, name: &str, content: impl AsRef<[u8]>, code: i32, wo
             "--cpu=120",
             env!("CARGO_BIN_EXE_swarm-doctor"),
         ])
-        .args(["run", "-o", "short", "--timeout=5m", &format!("./{name}")])
+        .args(["run", "-o", "short", &format!("./{name}")])
         .current_dir(folder)
         .output()
         .unwrap();
