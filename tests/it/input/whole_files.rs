@@ -337,7 +337,8 @@ fn a_fenced_block_is_what_all_of_it_says() {
         "service:\n  web:\n    image: web:1\n",
         "     1\tservices:\n     2\t  web: {}\n",
         "services:\n  web:\n    image: a\n   ports: []\n",
-        "{\n  \"max-size\": \"10m\"\n}\n",
+        "{\n  \"max-size\": 10m\n}\n",
+        "deploy:\n  replicas: two\n",
         "{\n  \"mtu\": 1400\n",
     ] {
         expect_of("paste.md", fenced(block), 3, "does not fit");
@@ -386,6 +387,7 @@ fn the_output_of_other_commands_is_no_settings() {
         "$ ip route\ndefault via 10.1.0.1 dev eth0\n10.1.0.1 dev eth0 scope link\n",
         "$ fping a b\n10.1.0.1 is alive\n10.1.0.2 is alive\n",
         "$ ip neigh\n10.1.0.1 dev eth0 FAILED\n10.1.0.2 dev eth0 FAILED\n",
+        "$ docker inspect a | jq .[0].State\n{\n  \"Pid\": 0\n}\n",
         "$ firewall-cmd --list-all\npublic\n  services: cockpit ssh\n",
         "$ tail a.log\n{\"ts\":1.5,\"request\":{\"tls\":{}}}\n",
     ] {
@@ -429,13 +431,21 @@ fn a_part_of_a_file_is_neither_blamed_nor_passed() {
         "$ cat alert\n{\n\"status\": 1,\n\"labels\": {},\n",
         "$ cat daemon.json\n{\"max-size\": \"10m\"}\n",
         "[10:32:11] node2 has {\"live-restore\": true}\n",
+        "[10:32:11] it is {\"live-restore\": true} there\n",
+        "$ echo \"{\\\"live-restore\\\": true}\" > daemon.json\n",
+        "$ cat a.yml b.yml\nservices:\n  a: {image: a}\nservices:\n  b: {image: b}\n",
         "$ git diff\n+  \"live-restore\": true\n",
     ] {
         let text = format!("{part}$ cat a.yml\n{STACK}");
         expect_of("paste.txt", text, 3, "Incomplete");
     }
     let coloured = "$ jq . daemon.json\n{\n  \x1b[34;1m\"live-restore\"\x1b[0m: true\n}\n";
-    expect_of("paste.txt", coloured, 1, "engine/live-restore");
+    let recorded = "\x1b[?2004h\x1b]0;me@a: ~\x07me@a:~$ sudo cat daemon.json\n[sudo] password for me:\n{\"live-restore\": true}\n";
+    for session in [coloured, recorded] {
+        expect_of("paste.txt", session, 1, "engine/live-restore");
+    }
+    let secret = format!("{STACK}    environment:\n      DB_PASSWORD: sorrel: quay\n");
+    expect_of("paste.txt", secret, 2, "the secret value is not valid");
 }
 
 #[test]
@@ -450,6 +460,8 @@ fn an_object_with_a_foreign_key_is_judged_only_by_the_name_of_its_file() {
     expect_of("node1.json", object, 1, "engine/daemon-json-refused");
     for other in [
         "{\n\"port\": 80,\n\"dependencies\": {\"debug\": \"4\"}\n}",
+        "{\n\"port\": 80,\n\"debug\": true\n}",
+        "{\n\"auths\": {},\n\"features\": {}\n}",
         "{\n// strict\n\"compilerOptions\": {}\n}",
         "$ docker inspect a\n[]",
         "{\n\"SecurityOpt\": [\"no-new-privileges\"],\n\"Source\": \"/data-root\"\n}",

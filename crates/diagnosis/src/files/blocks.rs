@@ -1,11 +1,12 @@
 //! Sorts the blocks of a text. One that a parser accepts whole is judged, and any other with a line of settings is refused.
 
-use super::kind::FileKind;
+use super::kind::{FileKind, parse_json};
 use super::refused::{has_resources, is_not_one_file};
 use super::user_file::{MAX_SETTINGS_BYTES, Settings};
 
 const MAX_BLOCKS: usize = 32;
-const ADVICE: &str = "put the settings alone between two lines of ```, or into a file of their own";
+const ADVICE: &str = "put the settings alone between two lines of ```";
+const SUDO_QUESTION: &str = "[sudo] password for ";
 
 /// The lines between two borders.
 #[derive(Default)]
@@ -29,7 +30,7 @@ impl Block {
     }
 
     pub(super) fn add(&mut self, number: u32, line: &str) {
-        if self.first.is_none() && line.trim().is_empty() {
+        if self.first.is_none() && (line.trim().is_empty() || line.starts_with(SUDO_QUESTION)) {
             return;
         }
         if self.text.len() <= MAX_SETTINGS_BYTES {
@@ -41,10 +42,13 @@ impl Block {
         }
     }
 
-    /// Whether it begins with a lone brace, or with any below a command that names a daemon.json.
-    fn opens_object(&self) -> bool {
-        let line = self.text.lines().next().unwrap_or_default().trim();
-        line == "{" || (self.border.contains("daemon.json") && line.starts_with("{\""))
+    /// Whether it is an object that may have lost its options: a damaged one, or any below a command that names a daemon.json.
+    fn may_be_daemon_json(&self) -> bool {
+        match self.text.lines().next().unwrap_or_default().trim() {
+            line if self.border.contains("daemon.json") => line.starts_with('{'),
+            "{" => parse_json(&self.text).is_none(),
+            _ => false,
+        }
     }
 }
 
@@ -66,7 +70,7 @@ impl Blocks {
         let text = &block.text;
         let mark = block.mark.or_else(|| {
             block
-                .opens_object()
+                .may_be_daemon_json()
                 .then_some((first, FileKind::DaemonJson))
         });
         let is_whole = text.len() <= MAX_SETTINGS_BYTES;
@@ -142,7 +146,7 @@ fn misfit(kind: FileKind, first: u32, text: &str) -> String {
     }
     let (line, why) = kind.refusal(text);
     let line = last_line(first, text).min(first + line.saturating_sub(1));
-    format!("line {line} does not fit ({why}); correct that line, or {ADVICE}")
+    format!("line {line} does not fit ({why}); mend it, or {ADVICE}")
 }
 
 fn last_line(first: u32, text: &str) -> u32 {

@@ -116,7 +116,7 @@ pub(super) fn is_significant(line: &str) -> bool {
 }
 
 /// Also reads JSON with the mistakes that people make, such as a comment or a comma too many. The checks then name them.
-fn parse_json(text: &str) -> Option<Value> {
+pub(super) fn parse_json(text: &str) -> Option<Value> {
     parse_to_serde_value(&text.replace(['“', '”'], "\""), &ParseOptions::default()).ok()
 }
 
@@ -126,10 +126,13 @@ fn is_object_of_options(text: &str) -> bool {
         && matches!(parse_json(text), Some(Value::Object(it)) if !it.is_empty() && first_other_key(&it).is_none())
 }
 
-/// For a `.json`. Without an option it is the file of another program, and with a whole object in a line it is a log.
+/// For a `.json`. With a whole object in a line, it is a log.
 fn is_faulty_daemon_json(text: &str) -> bool {
     let has_option = match parse_json(text) {
-        Some(Value::Object(object)) => object.keys().any(|key| is_daemon_option(key)),
+        // Other programs have `debug` or `features` too, and so does docker's client. None has `log-driver`.
+        Some(Value::Object(object)) => object
+            .keys()
+            .any(|key| key.contains('-') && is_daemon_option(key)),
         Some(_) => false,
         None => text.lines().any(has_option),
     };

@@ -10,17 +10,20 @@ use swarm_facts::parse::{redact_compose, stack_error};
 
 type Pattern = LazyLock<Result<Regex, regex::Error>>;
 
-/// `services:`, or `image: web`.
-static STACK_LINE: Pattern =
-    LazyLock::new(|| Regex::new(r#"^["']?(?:services["']? *: *(?:$|[{#])|image["']? *:)"#));
+/// `services:`, `deploy:`, or `image: web`.
+static STACK_LINE: Pattern = LazyLock::new(|| {
+    Regex::new(
+        r#"^["']?(?:(?:services|deploy|environment|healthcheck)["']? *: *(?:$|[{#])|image["']? *:)"#,
+    )
+});
 /// `10.0.0.5 db`, or `10.0.0.5 db.lan db`, but not `10.0.0.5 is alive`.
 static HOSTS_LINE: Pattern = LazyLock::new(|| {
     Regex::new(
         r"(?i-u)^\d+(?:\.\d+){3}\s+(?:[a-z]\w*|(?:localhost|[a-z]\w*[.\d-][\w.-]*)(?:\s+[\w.-]+)*)\s*(?:#|$)",
     )
 });
-/// `"log-driver":`, in any quotes.
-static QUOTED_KEY: Pattern = LazyLock::new(|| Regex::new(r#"["'“]([a-z0-9-]+)["'”] *:"#));
+/// `"log-driver":`, in any quotes, even escaped ones.
+static QUOTED_KEY: Pattern = LazyLock::new(|| Regex::new(r#"["'“]([a-z0-9-]+)\\?["'”] *:"#));
 /// Three dots for lines that were left out, a second document of YAML, `# cat`, which may be a prompt or a comment, or a
 /// prompt in the last line of a file.
 static NOT_ONE_FILE: Pattern = LazyLock::new(|| {
@@ -28,7 +31,12 @@ static NOT_ONE_FILE: Pattern = LazyLock::new(|| {
         r"(?m)^[ #\[-]*\.\.\.|: \.\.\.$|^ .*\n+---\n+[a-z]|^# cat |[^ \n] +[^ \n]+@[A-Za-z0-9.-]+(?::[~/][^ \n]*| [^ \n]+\])[$#](?: |$)",
     )
 });
-const SELECTING_COMMANDS: [&str; 4] = ["grep ", "head ", "tail ", "getent "];
+/// `grep mtu daemon.json`, `cat a.yml b.yml`, `cat *.yml`, or a loop.
+static PRINTS_NO_SINGLE_FILE: Pattern = LazyLock::new(|| {
+    Regex::new(
+        r"(?-u)(?:grep|head|tail|getent) |cat [\w./~-]*\*|cat [\w./~][\w./~-]* [a-zA-Z./~]|; do ",
+    )
+});
 
 fn matches(pattern: &Pattern, text: &str) -> bool {
     pattern.as_ref().is_ok_and(|it| it.is_match(text))
@@ -92,7 +100,8 @@ fn refusal_of_json(block: &str) -> (u32, String) {
 /// Whether a key of JSON in the line is an option of dockerd. A line with a time may be of any log, so it needs a whole object of them.
 pub(super) fn has_option(line: &str) -> bool {
     if has_time(line) {
-        let object = line.find('{').and_then(|at| record(&line[at..]));
+        let parse = |at| Map::deserialize(&mut Deserializer::from_str(&line[at..])).ok();
+        let object = line.find('{').and_then(parse);
         return object
             .is_some_and(|it| !it.is_empty() && it.keys().all(|key| is_daemon_option(key)));
     }
@@ -107,7 +116,7 @@ pub(super) fn has_option(line: &str) -> bool {
 
 /// Whether a block is only a part of a file, or more than one, although a parser may accept it.
 pub(super) fn is_not_one_file(command: &str, block: &str) -> bool {
-    SELECTING_COMMANDS.iter().any(|it| command.contains(it)) || matches(&NOT_ONE_FILE, block)
+    matches(&PRINTS_NO_SINGLE_FILE, command) || matches(&NOT_ONE_FILE, block)
 }
 
 /// Whether a block has the sections of a stack that its services refer to.

@@ -1,6 +1,8 @@
 //! Removes the escaping from log text: Go's quoting, rsyslog's octal escapes and terminal colours.
 
+use regex::Regex;
 use std::borrow::Cow;
+use std::sync::LazyLock;
 
 /// A double-quoted value, with its escapes decoded.
 pub(super) struct Quoted<'a> {
@@ -142,23 +144,16 @@ fn parse_octal_control(octal: &str) -> Option<char> {
     char.is_ascii_control().then_some(char)
 }
 
-/// Removes ANSI colour sequences, such as `ESC[1;31m`.
+/// Removes what only a terminal reads: colours such as `ESC[1;31m`, its modes, and the title of its window.
 pub fn without_colours(text: &str) -> Cow<'_, str> {
-    const START: &str = "\u{1b}[";
-    if !text.contains(START) {
-        return Cow::Borrowed(text);
+    static SEQUENCE: LazyLock<Result<Regex, regex::Error>> =
+        LazyLock::new(|| Regex::new(r"\x1b(?:\[[0-9;?]*[A-Za-z]|\][^\x07\n]*\x07)"));
+    if text.contains('\x1b')
+        && let Ok(sequence) = &*SEQUENCE
+    {
+        return sequence.replace_all(text, "");
     }
-
-    let mut parts = text.split(START);
-    let mut plain = parts.next().unwrap_or("").to_owned();
-    for part in parts {
-        plain.push_str(
-            part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';')
-                .strip_prefix('m')
-                .unwrap_or(part),
-        );
-    }
-    Cow::Owned(plain)
+    Cow::Borrowed(text)
 }
 
 #[cfg(test)]

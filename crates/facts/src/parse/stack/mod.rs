@@ -73,7 +73,7 @@ pub fn is_top_key(key: &str) -> bool {
 
 /// Why a text is not a mapping with services, and nothing but such keys. `None` if it is one.
 pub fn stack_error(text: &str) -> Option<ParseError> {
-    let root = match yaml::parse(text) {
+    let root = match parse_file(text, 0, &mut Notes::default()) {
         Ok(root) => root,
         Err(error) => return Some(error),
     };
