@@ -22,6 +22,7 @@ pub fn redacted(artifact: &str, mut content: Vec<u8>) -> Vec<u8> {
         _ if is_stack_file(artifact) => crate::parse::redact_compose(text).into_owned(),
         artifact::Nodes::PATH => redact_nodes(text),
         artifact::Services::PATH => redact_services(text),
+        artifact::Tasks::PATH => super::tasks::redact_tasks(text),
         _ if is_output => swarm_redaction::redact_output(text).into_owned(),
         _ => swarm_redaction::redact(text).into_owned(),
     });

@@ -22,7 +22,7 @@ const UNITS: &str = "% b d g gb gi gib h k kb ki kib m mb mi mib min ms ns s t t
 
 /// Whether a space-separated list contains the word, ignoring case.
 pub(super) fn is_among(list: &str, word: &str) -> bool {
-    list.split_whitespace()
+    list.split_ascii_whitespace()
         .any(|other| other.eq_ignore_ascii_case(word))
 }
 
