@@ -159,6 +159,9 @@ fn a_node_that_was_removed_is_not_let_in_again() {
         );
         let check = "host/firewall-drops-swarm";
         expect_decision(node, check, &["taken 192.0.2.3 out of the swarm"]);
+        let [skipped, refused] = ["safe", "disruptive"].map(|level| fix(node, level, check));
+        let wanted = printed_confirmation(&refused);
+        assert_eq!(printed_confirmation(&skipped), wanted, "{skipped}");
     }
 }
 

@@ -243,13 +243,15 @@ impl Assessment {
         terms: &ConsentTerms<'_>,
         ask: impl AsyncFnOnce(Option<&str>) -> std::result::Result<(), E>,
     ) -> std::result::Result<Approval, E> {
-        terms.ensure_level(self.level())?;
+        let name = self.name_to_type(terms);
+        terms
+            .ensure_level(self.level())
+            .map_err(|refusal| self.naming_confirmation(refusal, name, terms))?;
         let losses = &self.forecast().losses;
         if let Some(fatal) = losses.iter().find(|loss| loss.is_fatal()) {
             return Err(FixError::Refused(fatal.summary.clone()).into());
         }
 
-        let name = self.name_to_type(terms);
         if terms.permission.yes {
             self.ensure_confirmed(name, terms)?;
         } else {
@@ -259,6 +261,23 @@ impl Assessment {
             digests: self.plans.digests,
             accepted: self.plans.forecast,
         })
+    }
+
+    /// A higher level alone does not allow a decision, and its `--confirm` needs none. So a skipped one names that option at once.
+    fn naming_confirmation(
+        &self,
+        refusal: FixError,
+        name: Option<&str>,
+        terms: &ConsentTerms<'_>,
+    ) -> FixError {
+        let can_be_confirmed = terms.permission.yes
+            && terms.is_ambiguous
+            && self.level() == Level::Disruptive
+            && !self.forecast().losses.iter().any(Loss::is_fatal);
+        match self.ensure_confirmed(name, terms) {
+            Err(FixError::Refused(why)) if can_be_confirmed => FixError::AboveLevel(why),
+            _ => refusal,
+        }
     }
 
     /// The word that accepts a decision: a guessed value, the first thing that is surely at stake, or else the node. `None` if a yes is enough.
