@@ -16,6 +16,7 @@ const RUNS: usize = 3;
 /// A command that is slower than this runs only once.
 const MAX_REPEATED_SECONDS: f64 = 2.0;
 const USAGE_FILE: &str = "/run/usage";
+const USAGE_FORMAT: &str = "%M,%U,%S";
 
 const ON_SOCKET: [&str; 12] = [
     "run",
@@ -62,14 +63,25 @@ const OF_DOCKER: [&str; 2] = ["docker node ls", "docker service ps shop_web"];
 struct Cost {
     seconds: f64,
     mib: f64,
+    /// The command's own work, without that of the engine.
+    cpu_seconds: f64,
     code: i32,
 }
 
 type Row = (String, Cost);
 
-fn peak_mib(node: &Node) -> f64 {
-    let kib = String::from_utf8(node.read_file(USAGE_FILE).unwrap()).unwrap();
-    kib.trim().parse::<f64>().unwrap() / 1024.0
+impl Cost {
+    /// Adds what `time` has written about the last command.
+    fn of_last(node: &Node, seconds: f64, code: i32) -> Self {
+        let usage = String::from_utf8(node.read_file(USAGE_FILE).unwrap()).unwrap();
+        let usage = Vec::from_iter(usage.trim().split(',').map(|it| it.parse::<f64>().unwrap()));
+        Self {
+            seconds,
+            mib: usage[0] / 1024.0,
+            cpu_seconds: usage[1] + usage[2],
+            code,
+        }
+    }
 }
 
 fn run_once(node: &Node, command: &str) -> Cost {
@@ -78,7 +90,7 @@ fn run_once(node: &Node, command: &str) -> Cost {
         .replace("BUNDLE", "/root/node1.tar.zst");
     // The shell takes the time, so that entering the node does not count.
     let script = format!(
-        "s=$EPOCHREALTIME; command time -qo {USAGE_FILE} -f %M {command} >/dev/null; echo $? $s $EPOCHREALTIME"
+        "s=$EPOCHREALTIME; command time -qo {USAGE_FILE} -f {USAGE_FORMAT} {command} >/dev/null; echo $? $s $EPOCHREALTIME"
     );
     let shell = node.command(&["bash", "-c", &script]).unwrap();
     let output = shell.timeout(Duration::from_mins(5)).run().unwrap();
@@ -94,11 +106,7 @@ fn run_once(node: &Node, command: &str) -> Cost {
         "{command}: {code}: {}",
         output.stderr
     );
-    Cost {
-        seconds: figures[2] - figures[1],
-        mib: peak_mib(node),
-        code,
-    }
+    Cost::of_last(node, figures[2] - figures[1], code)
 }
 
 fn measure(node: &Node, command: &str) -> Cost {
@@ -154,16 +162,20 @@ fn each_through_each_interface() {
     });
 
     println!(
-        "| seconds, MiB and exit code | small | large | tenfold | growth |\n| --- | --: | --: | --: | --: |"
+        "| seconds, MiB and exit code | small | large | tenfold | growth | of own CPU time |\n| --- | --: | --: | --: | --: | --: |"
     );
     for (at, (name, _)) in small.iter().enumerate() {
         let costs = [&small, &large, &tenfold].map(|rows| rows[at].1);
-        let cells =
-            costs.map(|Cost { seconds, mib, code }| format!("{seconds:.2}, {mib:.0}, {code}"));
+        let cells = costs.map(
+            |Cost {
+                 seconds, mib, code, ..
+             }| format!("{seconds:.2}, {mib:.0}, {code}"),
+        );
         println!(
-            "| {name} | {} | {:.1} |",
+            "| {name} | {} | {:.1} | {:.1} |",
             cells.join(" | "),
-            costs[2].seconds / costs[1].seconds
+            costs[2].seconds / costs[1].seconds,
+            costs[2].cpu_seconds / costs[1].cpu_seconds
         );
     }
 }

@@ -55,7 +55,7 @@ fn call(node: &Node, tool: &str, arguments: &Value) -> Cost {
         "-qo",
         super::USAGE_FILE,
         "-f",
-        "%M",
+        super::USAGE_FORMAT,
         "swarm-doctor",
         "mcp",
     ];
@@ -100,9 +100,5 @@ fn call(node: &Node, tool: &str, arguments: &Value) -> Cost {
 
     drop(input);
     server.wait().unwrap();
-    Cost {
-        seconds,
-        mib: super::peak_mib(node),
-        code: 0,
-    }
+    Cost::of_last(node, seconds, 0)
 }
