@@ -393,6 +393,8 @@ fn the_output_of_other_commands_is_no_settings() {
     ] {
         expect_of("paste.txt", start.clone() + output, 0, "No fault found");
     }
+    let absent = "cat: /etc/docker/daemon.json: No such file or directory\n";
+    expect_of("paste.txt", absent, 0, "runs with its defaults");
 }
 
 #[test]
@@ -434,6 +436,10 @@ fn a_part_of_a_file_is_neither_blamed_nor_passed() {
         "[10:32:11] it is {\"live-restore\": true} there\n",
         "$ echo \"{\\\"live-restore\\\": true}\" > daemon.json\n",
         "$ cat a.yml b.yml\nservices:\n  a: {image: a}\nservices:\n  b: {image: b}\n",
+        "$ sed -n 1,3p b.yml\nservices:\n  a:\n    image: a\n",
+        "$ docker inspect -f '{{json .Options}}' a\n{\"labels\":\"app\"}\n",
+        "```\nports:\n  - 80:80:80:80\n```\n",
+        "```\nlive-restore: true\n```\n",
         "$ git diff\n+  \"live-restore\": true\n",
     ] {
         let text = format!("{part}$ cat a.yml\n{STACK}");
@@ -496,6 +502,11 @@ fn a_fence_keeps_the_text_on_its_line() {
 
 #[test]
 fn a_stack_in_two_blocks_is_not_blamed_for_its_other_half() {
-    let text = format!("```\n{STACK}    networks: [a]\n```\n```\nnetworks:\n  a:\n```\n");
-    expect_of("issue.md", text, 2, "in one piece");
+    let with = |other: &str| format!("```\n{STACK}    networks: [a]\n```\n```\n{other}```\n");
+    let networks = "networks:\n  a:\n";
+    expect_of("issue.md", with(networks), 2, "in one piece");
+    let whole = format!("{STACK}{networks}");
+    expect_of("issue.md", with(&whole), 3, "in one piece");
+    let unrelated = format!("{STACK}networks:\n  b:\n");
+    expect_of("issue.md", with(&unrelated), 1, "network a");
 }

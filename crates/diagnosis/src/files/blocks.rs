@@ -1,8 +1,9 @@
 //! Sorts the blocks of a text. One that a parser accepts whole is judged, and any other with a line of settings is refused.
 
 use super::kind::{FileKind, parse_json};
-use super::refused::{has_resources, is_not_one_file};
+use super::refused::{is_not_one_file, resources_of};
 use super::user_file::{MAX_SETTINGS_BYTES, Settings};
+use std::collections::BTreeSet;
 
 const MAX_BLOCKS: usize = 32;
 const ADVICE: &str = "put the settings alone between two lines of ```";
@@ -58,8 +59,8 @@ pub(super) struct Blocks {
     pub(super) settings: Vec<Settings>,
     /// Why some settings were not judged.
     pub(super) unread: Vec<String>,
-    /// The first line of a block that has the networks, volumes, secrets or configs of a stack, but no services.
-    resources: Option<u32>,
+    /// The networks, volumes, secrets and configs that any block defines.
+    resources: BTreeSet<String>,
 }
 
 impl Blocks {
@@ -73,6 +74,11 @@ impl Blocks {
                 .may_be_daemon_json()
                 .then_some((first, FileKind::DaemonJson))
         });
+        let resources = resources_of(text);
+        let mark = mark.or((!resources.is_empty()).then_some((first, FileKind::Stack)));
+        if self.unread.len() < MAX_BLOCKS && self.settings.len() < MAX_BLOCKS {
+            self.resources.extend(resources);
+        }
         let is_whole = text.len() <= MAX_SETTINGS_BYTES;
         let parsed = is_whole.then(|| FileKind::parsed(text)).flatten();
 
@@ -93,7 +99,6 @@ impl Blocks {
                 let why = "its block is larger than 1 MiB, which is the limit for settings";
                 (line, kind, format!("{why}; {ADVICE}"))
             }
-            (None, None) if has_resources(text) => return self.resources = Some(first),
             (None, None) => return,
         };
         self.leave_unread(format!("line {line} looks like {}, but {why}", kind.noun()));
@@ -107,12 +112,20 @@ impl Blocks {
         }
     }
 
+    /// Refuses each stack that uses what only another block defines. It would be blamed for lacking that.
     pub(super) fn finish(mut self) -> Self {
-        if let Some(line) = self.resources {
-            // A stack in another block would be blamed for lacking them.
-            self.settings.retain(|it| it.kind != FileKind::Stack);
+        let needs_other_block = |settings: &mut Settings| {
+            let text = String::from_utf8_lossy(&settings.bytes);
+            let own = resources_of(&text);
+            let mut words = text.split(|it: char| !it.is_alphanumeric() && !"-_.".contains(it));
+            settings.kind == FileKind::Stack
+                && words.any(|word| self.resources.contains(word) && !own.contains(word))
+        };
+        let parts = Vec::from_iter(self.settings.extract_if(.., needs_other_block));
+        for lines in parts.into_iter().filter_map(|it| it.lines) {
             self.leave_unread(format!(
-                "line {line} begins a part of a stack; pass the stack in one piece"
+                "the stack from line {} on uses what another block defines; pass it in one piece, or name both files to preflight",
+                lines.start()
             ));
         }
         self

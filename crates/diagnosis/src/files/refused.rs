@@ -1,19 +1,20 @@
 //! The reasons to judge a block neither way. Nothing here leads to a finding: a sign only keeps its text from passing.
 
-use super::kind::{FileKind, first_other_key, has_time, is_nifi_property, record};
+use super::kind::{FileKind, first_other_key, has_time, is_nifi_property, is_significant, record};
 use regex::Regex;
 use serde::Deserialize;
 use serde_json::{Deserializer, Map, Value};
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use swarm_checks::engine::is_daemon_option;
 use swarm_facts::parse::{redact_compose, stack_error};
 
 type Pattern = LazyLock<Result<Regex, regex::Error>>;
 
-/// `services:`, `deploy:`, or `image: web`.
+/// `services:`, `deploy:`, `image: web`, or `- 8080:80`.
 static STACK_LINE: Pattern = LazyLock::new(|| {
     Regex::new(
-        r#"^["']?(?:(?:services|deploy|environment|healthcheck)["']? *: *(?:$|[{#])|image["']? *:)"#,
+        r#"^["']?(?:(?:services|deploy|environment|healthcheck|depends_on)["']? *: *(?:$|[{#])|image["']? *:)|^- ["']?[0-9]+:[0-9:]+["']?$"#,
     )
 });
 /// `10.0.0.5 db`, or `10.0.0.5 db.lan db`, but not `10.0.0.5 is alive`.
@@ -22,8 +23,9 @@ static HOSTS_LINE: Pattern = LazyLock::new(|| {
         r"(?i-u)^\d+(?:\.\d+){3}\s+(?:[a-z]\w*|(?:localhost|[a-z]\w*[.\d-][\w.-]*)(?:\s+[\w.-]+)*)\s*(?:#|$)",
     )
 });
-/// `"log-driver":`, in any quotes, even escaped ones.
-static QUOTED_KEY: Pattern = LazyLock::new(|| Regex::new(r#"["'“]([a-z0-9-]+)\\?["'”] *:"#));
+/// `"debug":` in any quotes, even escaped ones, or `log-driver:` at the start of a line.
+static KEY: Pattern =
+    LazyLock::new(|| Regex::new(r#"["'“]([a-z0-9-]+)\\?["'”] *:|^([a-z0-9]+-[a-z0-9-]+):"#));
 /// Three dots for lines that were left out, a second document of YAML, `# cat`, which may be a prompt or a comment, or a
 /// prompt in the last line of a file.
 static NOT_ONE_FILE: Pattern = LazyLock::new(|| {
@@ -31,12 +33,13 @@ static NOT_ONE_FILE: Pattern = LazyLock::new(|| {
         r"(?m)^[ #\[-]*\.\.\.|: \.\.\.$|^ .*\n+---\n+[a-z]|^# cat |[^ \n] +[^ \n]+@[A-Za-z0-9.-]+(?::[~/][^ \n]*| [^ \n]+\])[$#](?: |$)",
     )
 });
-/// `grep mtu daemon.json`, `cat a.yml b.yml`, `cat *.yml`, or a loop.
+/// `grep mtu daemon.json`, `jq .dns daemon.json`, `cat a.yml b.yml`, `cat *.yml`, or a loop.
 static PRINTS_NO_SINGLE_FILE: Pattern = LazyLock::new(|| {
     Regex::new(
-        r"(?-u)(?:grep|head|tail|getent) |cat [\w./~-]*\*|cat [\w./~][\w./~-]* [a-zA-Z./~]|; do ",
+        r#"(?-u)(?:grep|head|tail|getent|inspect|sed -n) |jq '?\.["a-z\[]|cat [\w./~-]*\*|cat [\w./~][\w./~-]* [a-zA-Z./~]|; do "#,
     )
 });
+const RESOURCES: [&str; 4] = ["networks:", "volumes:", "secrets:", "configs:"];
 
 fn matches(pattern: &Pattern, text: &str) -> bool {
     pattern.as_ref().is_ok_and(|it| it.is_match(text))
@@ -107,10 +110,10 @@ pub(super) fn has_option(line: &str) -> bool {
     }
     match record(line) {
         Some(object) => object.keys().any(|key| is_daemon_option(key)),
-        None => QUOTED_KEY
+        None => KEY
             .iter()
             .flat_map(|key| key.captures_iter(line))
-            .any(|found| is_daemon_option(&found[1])),
+            .any(|found| is_daemon_option(found.extract::<1>().1[0])),
     }
 }
 
@@ -119,8 +122,18 @@ pub(super) fn is_not_one_file(command: &str, block: &str) -> bool {
     matches(&PRINTS_NO_SINGLE_FILE, command) || matches(&NOT_ONE_FILE, block)
 }
 
-/// Whether a block has the sections of a stack that its services refer to.
-pub(super) fn has_resources(block: &str) -> bool {
-    let mut lines = block.lines().map(str::trim_end);
-    lines.any(|line| ["networks:", "volumes:", "secrets:", "configs:"].contains(&line))
+/// The names of the networks, volumes, secrets and configs that a block defines, even if it is only a part of a stack.
+pub(super) fn resources_of(block: &str) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    let (mut is_in_section, mut indent_of_names) = (false, None);
+    for line in block.lines().filter(|it| is_significant(it.trim())) {
+        let indent = line.len() - line.trim_start().len();
+        if indent == 0 {
+            is_in_section = RESOURCES.contains(&line.trim_end());
+            indent_of_names = None;
+        } else if is_in_section && indent == *indent_of_names.get_or_insert(indent) {
+            names.extend(line.split_once(':').map(|(name, _)| name.trim().to_owned()));
+        }
+    }
+    names
 }
