@@ -509,4 +509,6 @@ fn a_stack_in_two_blocks_is_not_blamed_for_its_other_half() {
     expect_of("issue.md", with(&whole), 3, "in one piece");
     let unrelated = format!("{STACK}networks:\n  b:\n");
     expect_of("issue.md", with(&unrelated), 1, "network a");
+    let namesake = format!("{STACK}volumes:\n  a:\n  web:\n");
+    expect_of("issue.md", with(&namesake), 1, "network a");
 }

@@ -1,7 +1,8 @@
 //! Sorts the blocks of a text. One that a parser accepts whole is judged, and any other with a line of settings is refused.
 
 use super::kind::{FileKind, parse_json};
-use super::refused::{is_not_one_file, resources_of};
+use super::refused::is_not_one_file;
+use super::resources::Resources;
 use super::user_file::{MAX_SETTINGS_BYTES, Settings};
 use std::collections::BTreeSet;
 
@@ -60,7 +61,7 @@ pub(super) struct Blocks {
     /// Why some settings were not judged.
     pub(super) unread: Vec<String>,
     /// The networks, volumes, secrets and configs that any block defines.
-    resources: BTreeSet<String>,
+    resources: BTreeSet<(&'static str, String)>,
 }
 
 impl Blocks {
@@ -74,7 +75,7 @@ impl Blocks {
                 .may_be_daemon_json()
                 .then_some((first, FileKind::DaemonJson))
         });
-        let resources = resources_of(text);
+        let resources = Resources::of(text).defined;
         let mark = mark.or((!resources.is_empty()).then_some((first, FileKind::Stack)));
         if self.unread.len() < MAX_BLOCKS && self.settings.len() < MAX_BLOCKS {
             self.resources.extend(resources);
@@ -115,11 +116,9 @@ impl Blocks {
     /// Refuses each stack that uses what only another block defines. It would be blamed for lacking that.
     pub(super) fn finish(mut self) -> Self {
         let needs_other_block = |settings: &mut Settings| {
-            let text = String::from_utf8_lossy(&settings.bytes);
-            let own = resources_of(&text);
-            let mut words = text.split(|it: char| !it.is_alphanumeric() && !"-_.".contains(it));
-            settings.kind == FileKind::Stack
-                && words.any(|word| self.resources.contains(word) && !own.contains(word))
+            let own = Resources::of(&String::from_utf8_lossy(&settings.bytes));
+            let mut lacking = own.used.difference(&own.defined);
+            lacking.any(|it| self.resources.contains(it))
         };
         let parts = Vec::from_iter(self.settings.extract_if(.., needs_other_block));
         for lines in parts.into_iter().filter_map(|it| it.lines) {

@@ -5,6 +5,7 @@
 mod blocks;
 mod kind;
 mod refused;
+mod resources;
 mod settings;
 mod splitter;
 mod user_file;

@@ -1,10 +1,9 @@
 //! The reasons to judge a block neither way. Nothing here leads to a finding: a sign only keeps its text from passing.
 
-use super::kind::{FileKind, first_other_key, has_time, is_nifi_property, is_significant, record};
+use super::kind::{FileKind, first_other_key, has_time, is_nifi_property, record};
 use regex::Regex;
 use serde::Deserialize;
 use serde_json::{Deserializer, Map, Value};
-use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use swarm_checks::engine::is_daemon_option;
 use swarm_facts::parse::{redact_compose, stack_error};
@@ -39,7 +38,6 @@ static PRINTS_NO_SINGLE_FILE: Pattern = LazyLock::new(|| {
         r#"(?-u)(?:grep|head|tail|getent|inspect|sed -n) |jq '?\.["a-z\[]|cat [\w./~-]*\*|cat [\w./~][\w./~-]* [a-zA-Z./~]|; do "#,
     )
 });
-const RESOURCES: [&str; 4] = ["networks:", "volumes:", "secrets:", "configs:"];
 
 fn matches(pattern: &Pattern, text: &str) -> bool {
     pattern.as_ref().is_ok_and(|it| it.is_match(text))
@@ -120,20 +118,4 @@ pub(super) fn has_option(line: &str) -> bool {
 /// Whether a block is only a part of a file, or more than one, although a parser may accept it.
 pub(super) fn is_not_one_file(command: &str, block: &str) -> bool {
     matches(&PRINTS_NO_SINGLE_FILE, command) || matches(&NOT_ONE_FILE, block)
-}
-
-/// The names of the networks, volumes, secrets and configs that a block defines, even if it is only a part of a stack.
-pub(super) fn resources_of(block: &str) -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
-    let (mut is_in_section, mut indent_of_names) = (false, None);
-    for line in block.lines().filter(|it| is_significant(it.trim())) {
-        let indent = line.len() - line.trim_start().len();
-        if indent == 0 {
-            is_in_section = RESOURCES.contains(&line.trim_end());
-            indent_of_names = None;
-        } else if is_in_section && indent == *indent_of_names.get_or_insert(indent) {
-            names.extend(line.split_once(':').map(|(name, _)| name.trim().to_owned()));
-        }
-    }
-    names
 }
