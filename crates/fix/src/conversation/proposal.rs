@@ -249,6 +249,9 @@ impl Conversation<'_> {
             format!("Risk: your decision, because of the loss above.{undo}")
         } else if matches!(remedy.basis, Basis::Guess { .. }) {
             format!("Risk: your decision, because the value is a guess.{undo}")
+        } else if remedy.risk() == Risk::Safe && !forecast.losses.is_empty() {
+            let impact = self.describe_impact(remedy, plan);
+            format!("Risk: your decision, because of the doubt above. {impact}{undo}")
         } else {
             format!(
                 "Risk: {}. {}{undo}",
