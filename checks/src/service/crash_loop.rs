@@ -36,7 +36,7 @@ check! {
     /// or health check. The check assumes that such a service runs on a schedule.
     ///
     /// Source: swarmkit `agent/exec/controller.go`, moby `daemon/cluster/executor/container/errors.go`.
-    "service/crash-loop": Error, "the program of the service exits again and again";
+    "service/crash-loop": Error, "the program of the service exits or is killed again and again";
     healthy "no service restarts its tasks in a loop";
     needs Services, Tasks, Nodes, Apps, EngineLog, Connections, DaemonJson;
     shows Running;

@@ -79,7 +79,7 @@ impl<'a> FailedUpdate<'a> {
         let is_paused = ctx.state_of(service).version == Version::Paused;
         let is_rolled_back = state.is_rollback() && !state.is_paused();
 
-        let failed_task = find_task_failed_since(service, tasks, started)
+        let failed_task = find_task_failed_since(service, tasks, started, is_rolled_back)
             .or_else(|| find_withdrawn_exit(service, started, ctx));
         // A restart of dockerd gives old failures a new time, so only its creation time ties a task to this update.
         let has_failed_recently = failed_task.is_some_and(|task| task.created >= started)
@@ -245,11 +245,14 @@ fn find_task_failed_since<'a>(
     service: &Service,
     tasks: &'a [Task],
     began: Option<Timestamp>,
+    is_rolled_back: bool,
 ) -> Option<&'a Task> {
     let failed = tasks.iter().filter(|task| {
         task.service == service.id
             && matches!(task.state, TaskState::Failed | TaskState::Rejected)
             && task.since >= began
+            // A task of the version that is back is not why the other one was withdrawn.
+            && !(is_rolled_back && task.template == service.template)
     });
     failed.max_by_key(|task| (task.created >= began, task.since, &task.id))
 }
