@@ -46,6 +46,16 @@ fn a_listed_site_fails_if_its_public_address_does() {
             "{said}"
         );
     }
+
+    let gate = "--api-only why site --wait 30s";
+    let (code, said) = doctor(node, gate);
+    assert_eq!(code, Some(0), "{said}");
+    shell(
+        node,
+        "docker service update -q --no-resolve-image --args 'httpd -f -p 81' site",
+    );
+    let (code, said) = doctor(node, gate);
+    assert!(code == Some(3) && said.contains("refuses"), "{said}");
 }
 
 #[test]

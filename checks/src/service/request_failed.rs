@@ -338,7 +338,7 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
                 url.path,
                 self.visit.port()
             ),
-            Some(url) if self.visit.sent.request.is_discovered && url.path != "/" => {
+            Some(url) if !self.visit.sent.is_typed && url.path != "/" => {
                 format!(
                     "the request for {}{} to {server}",
                     url.authority(),

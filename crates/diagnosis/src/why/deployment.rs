@@ -241,6 +241,7 @@ impl Deployment {
         };
         lines.extend(reason_to_wait.map(|reason| builder.open_line(&self.name, reason)));
         lines.extend(builder.lines_of_urls(&patience));
+        lines.extend(builder.lines_of_refused_sites(&patience));
         if self.expects_request {
             lines.extend(builder.line_of_unsent_request());
         }
@@ -319,6 +320,11 @@ impl Deployment {
                  list it under `urls` in the configuration."
                     .to_owned(),
             );
+        } else {
+            let unsent = Vec::from_iter(release::unsent_sites(&deployed, &ctx).map(|it| &it.site));
+            if !unsent.is_empty() {
+                caveats.push(format!("No request was sent for {}.", join_names(&unsent)));
+            }
         }
         let cannot_probe = header.vantage == Vantage::Container || header.unprivileged;
         let mut used = dependencies.clone().filter(|vital| !vital.is_unused);

@@ -9,7 +9,7 @@ use swarm_facts::service::Service;
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::conditions::Basis;
 use swarm_model::conditions::observe::workload::{harmful_update, rolled_back, unknown_condition};
-use swarm_model::requests::sent_requests;
+use swarm_model::requests::{sent_requests, visits};
 use swarm_model::tasks::disposable::{DISPOSABLE_LABEL, holds_data};
 use swarm_model::vitals::{Component, Connection, Health, Vital};
 use swarm_model::{Condition, Finding, Severity};
@@ -144,6 +144,7 @@ impl<'a> AnswerBuilder<'a, '_> {
     /// A line for the URL that the user has named, unless it fails at a backend of another deployment.
     pub(super) fn lines_of_urls(&self, patience: &Patience<'a, '_>) -> Vec<Line> {
         let sent = sent_requests(self.ctx);
+        let visits = visits(self.ctx);
         let mut lines = Vec::new();
         for vital in self.vitals.iter() {
             let Component::Site(site) = &vital.component else {
@@ -158,14 +159,29 @@ impl<'a> AnswerBuilder<'a, '_> {
                 !finding.leads_to.is_empty() && !self.model.found.contains(finding)
             };
             if !is_discovered && !related.iter().any(is_elsewhere) {
+                let visit = visits
+                    .iter()
+                    .find(|it| it.sent.request.digest == site.digest);
+                let url = visit.and_then(|it| it.url.as_ref());
+                let path = url.map_or("", |it| it.path_alone().trim_end_matches('/'));
                 lines.push(Line {
-                    hop: Hop::new(site.host.as_str(), vital.observation()),
+                    hop: Hop::new(format!("{}{path}", site.host), vital.observation()),
                     is_final: vital.state() == State::Holds || !patience.is_switching,
                     related: related.into_iter().cloned().collect(),
                 });
             }
         }
         lines
+    }
+
+    /// A line for each site of the release that may be dead, although no probe can confirm that.
+    pub(super) fn lines_of_refused_sites(&self, patience: &Patience<'a, '_>) -> Vec<Line> {
+        let unsent = release::unsent_sites(patience.deployed, self.ctx);
+        let refused = unsent.filter(|it| matches!(it.why, GapReason::Undecidable { .. }));
+        Vec::from_iter(refused.map(|it| Line {
+            is_final: !patience.is_switching,
+            ..self.open_line(&it.site, it.why.to_string())
+        }))
     }
 
     /// Says why no node has sent the request. With `--all-nodes`, one that has is enough.

@@ -3,7 +3,7 @@
 use super::patience::{START_GRACE, SWITCH_GRACE};
 use std::collections::BTreeSet;
 use swarm_facts::connection::NewFailure;
-use swarm_facts::connection::request::Url;
+use swarm_facts::connection::request::{Unsent, Url};
 use swarm_facts::connection::routes::{Route, declared_sites, is_proxy_label};
 use swarm_facts::service::Service;
 use swarm_facts::versions::was_taken_back;
@@ -11,6 +11,7 @@ use swarm_facts::workload::Part;
 use swarm_facts::{SignedDuration, TaskState, Timestamp};
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::placement::has_to_run;
+use swarm_model::requests::unsent_requests;
 use swarm_model::tasks::disposable::{DISPOSABLE_LABEL, holds_data};
 use swarm_model::tasks::purpose::has_clients;
 use swarm_model::tasks::state::{Version, changed_at};
@@ -272,4 +273,17 @@ pub(super) fn way_back(deployed: &[&Service], ctx: &CheckContext<'_>) -> Vec<Str
         }));
     }
     commands
+}
+
+/// The sites at the ports of these services that got no request.
+pub(super) fn unsent_sites<'a>(
+    deployed: &[&Service],
+    ctx: &CheckContext<'a>,
+) -> impl Iterator<Item = &'a Unsent> {
+    let is_published = |url: Url| {
+        let mut ports = deployed.iter().flat_map(|service| &service.ports);
+        ports.any(|port| port.published == url.port)
+    };
+    let unsent = unsent_requests(ctx).into_iter().map(|(it, _)| it);
+    unsent.filter(move |it| it.site.parse().is_ok_and(is_published))
 }

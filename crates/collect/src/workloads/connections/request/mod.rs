@@ -197,8 +197,10 @@ async fn send_all(session: &Session) -> Outcomes {
         match (occasion, result) {
             (Occasion::Typed, result) => outcomes.typed = Some(result),
             (_, Ok(request)) => outcomes.others.sent.push(request),
-            // Nobody has asked for this site, so it is only listed as not tried.
-            (Occasion::Discovered(Sites::Brief | Sites::Patient), Err(why)) => {
+            // Nobody has asked for this site, so it is only listed as not tried, unless it may be dead.
+            (Occasion::Discovered(Sites::Brief | Sites::Patient), Err(why))
+                if !matches!(why, GapReason::Undecidable { .. }) =>
+            {
                 let reason = match why {
                     GapReason::NotApplicable { reason }
                     | GapReason::Unreachable { what: reason } => reason,

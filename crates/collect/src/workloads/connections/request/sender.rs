@@ -257,19 +257,22 @@ impl<'s> Sender<'s> {
             }
         }
 
-        // The probes of the port judge that. A firewall may well keep out the other nodes, and let clients in.
-        let is_unasked = matches!(
-            occasion,
-            Occasion::Discovered(Sites::Brief | Sites::Patient)
-        );
-        let is_kept_out = match arrival.answered.exchange.reply {
-            Reply::Unreachable => arrival.entrance.other_node.is_some(),
-            Reply::Refused => self.surroundings.is_off_node,
-            _ => false,
-        };
-        if is_unasked && is_kept_out {
-            let what = format!("{addr} takes no connection to its port from here");
-            return Err(GapReason::Unreachable { what });
+        if let Occasion::Discovered(Sites::Brief | Sites::Patient) = occasion {
+            match arrival.answered.exchange.reply {
+                // The probes of the port judge that. A firewall may well keep out the other nodes, and let clients in.
+                Reply::Unreachable if arrival.entrance.other_node.is_some() => {
+                    let what = format!("{addr} takes no connection to its port from here");
+                    return Err(GapReason::Unreachable { what });
+                }
+                // Through the API alone there are no such probes.
+                Reply::Refused if self.surroundings.is_off_node => {
+                    let what = format!(
+                        "{addr} refuses the connection, so nothing listens there, or a firewall rejects this machine"
+                    );
+                    return Err(GapReason::Undecidable { what });
+                }
+                _ => {}
+            }
         }
 
         if occasion.is_discovered() && self.may_be_turned_away(&arrival).await {
