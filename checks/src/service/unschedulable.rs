@@ -140,6 +140,7 @@ fn scheduling_of<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Scheduling
         service,
         nodes,
         tasks: ctx.snapshot.tasks.items(),
+        own_tasks: ctx.tasks_of(service).collect(),
         all_services: ctx.snapshot.services.items(),
         manager: Target::manager(ctx.manager()),
         data_node: find_data_node(service, nodes, ctx),

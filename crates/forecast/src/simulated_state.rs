@@ -54,6 +54,13 @@ impl<'a> SimulatedState<'a> {
     fn find_affected(&self) -> Vec<&'a Service> {
         // The node list is copied only when the plan edits it.
         let changes_nodes = matches!(self.nodes, Cow::Owned(_));
+        if !changes_nodes {
+            let named = self.updated.keys().flat_map(|name| {
+                let called = self.ctx.services_called(name);
+                called.filter(move |service| service.name == *name)
+            });
+            return named.collect();
+        }
         let only_labels = !self.has_impact(|it| {
             !matches!(
                 it,
@@ -67,13 +74,12 @@ impl<'a> SimulatedState<'a> {
             .items()
             .iter()
             .zip(self.nodes.iter());
-        let relabelled = Vec::from_iter(
-            pairs.filter(|(before, after)| changes_nodes && before.labels != after.labels),
-        );
+        let relabelled =
+            Vec::from_iter(pairs.filter(|(before, after)| before.labels != after.labels));
 
         let is_affected = |service: &&Service| {
             let fits = |node| satisfies_constraints(&service.placement.constraints, node);
-            (changes_nodes && !only_labels)
+            !only_labels
                 || self.updated.contains_key(service.name.as_str())
                 || (service.replicas != Some(0)
                     && relabelled

@@ -71,6 +71,8 @@ pub(super) struct Scheduling<'a> {
     pub(super) service: &'a Service,
     pub(super) nodes: &'a [Node],
     pub(super) tasks: &'a [Task],
+    /// Those of the service.
+    pub(super) own_tasks: Vec<&'a Task>,
     pub(super) all_services: &'a [Service],
     /// The manager from which these lists come.
     pub(super) manager: Target,

@@ -151,9 +151,9 @@ impl Scheduling<'_> {
     }
 
     fn has_run_on(&self, node: &Node) -> bool {
-        self.tasks
+        self.own_tasks
             .iter()
-            .any(|task| task.service == self.service.id && task.node.as_ref() == Some(&node.id))
+            .any(|task| task.node.as_ref() == Some(&node.id))
     }
 
     /// Lists the values that the nodes have for the keys of the constraints.
