@@ -147,7 +147,7 @@ fn parse_octal_control(octal: &str) -> Option<char> {
 /// Removes what only a terminal reads: colours such as `ESC[1;31m`, its modes, and the title of its window.
 pub fn without_colours(text: &str) -> Cow<'_, str> {
     static SEQUENCE: LazyLock<Result<Regex, regex::Error>> =
-        LazyLock::new(|| Regex::new(r"\x1b(?:\[[0-9;?]*[A-Za-z]|\][^\x07\n]*\x07)"));
+        LazyLock::new(|| Regex::new(r"\x1b(?:\[(?:[0-9;?]*[A-Za-z])?|\][^\x07\n]*\x07)"));
     if text.contains('\x1b')
         && let Ok(sequence) = &*SEQUENCE
     {
