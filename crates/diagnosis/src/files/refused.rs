@@ -1,4 +1,4 @@
-//! The reasons to judge a block neither way. Nothing here leads to a finding: a sign only keeps its text from passing.
+//! The reasons to judge a block neither way. A sign never gives a block a finding, and only keeps its text from passing.
 
 use super::kind::{FileKind, first_other_key, has_time, is_nifi_property, record};
 use regex::Regex;
@@ -66,12 +66,15 @@ impl FileKind {
 
     /// Where the parser of this kind fails, counted from the start of the block, and why.
     pub(super) fn refusal(self, block: &str) -> (u32, String) {
-        match (self, self.first_other_line(block)) {
+        match self {
             // The parser's error may quote a value.
-            (Self::Stack, _) => stack_error(&redact_compose(block))
+            Self::Stack => stack_error(&redact_compose(block))
                 .map_or((1, "it is no valid YAML".into()), |it| (it.line, it.what)),
-            (Self::DaemonJson, _) => refusal_of_json(block),
-            (_, line) => (line.unwrap_or(1), "it is no entry".into()),
+            Self::DaemonJson => refusal_of_json(block),
+            Self::NifiProperties | Self::Hosts => (
+                self.first_other_line(block).unwrap_or(1),
+                "it is no entry".into(),
+            ),
         }
     }
 }

@@ -64,8 +64,11 @@ impl Splitter {
         let is_fence = text.starts_with("~~~")
             || (text.starts_with("```") && !text.trim_start_matches('`').contains('`'));
         if !is_fence {
-            let is_shell = is_prompt(text) || self.is_root_prompt(text) || text == END_OF_INPUT;
-            return indent == self.fence.unwrap_or(0) && (is_shell || self.is_caption(text));
+            return indent == self.fence.unwrap_or(0)
+                && (is_prompt(text)
+                    || self.is_root_prompt(text)
+                    || text == END_OF_INPUT
+                    || self.is_caption(text));
         }
         match self.fence {
             Some(open) if indent <= open + MAX_FENCE_SHIFT => self.fence = None,
